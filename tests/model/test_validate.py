@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Callable
 
 import pytest
@@ -147,7 +146,7 @@ BROKEN: list[tuple[Model, str]] = [
         "does not take an element and a set",
     ),
     (with_action(lambda a: replace(a, sets=Apply(LESS, (B, B)))), "sets: the variable b is free"),
-    (with_symbol(dataclasses.replace(LESS, mutable=True)), "symbol Ballot.<: declared 2 times"),
+    (with_symbol(replace(LESS, mutable=True)), "symbol Ballot.<: declared 2 times"),
     (with_symbol(Symbol("s", (UNKNOWN,), BOOL, mutable=False)), "Unknown is not declared"),
     (with_symbol(Symbol("s", (), BOOL, mutable=False, unique=1)), "has fewer arguments"),
     (with_symbol(Symbol("s", (VALUE,), VALUE, mutable=False, unique=1)), "only a relation"),
@@ -224,9 +223,7 @@ BROKEN: list[tuple[Model, str]] = [
     (with_variable(VariableLayout("x", "durable", StoredLeaf(DECIDED))), "has other columns"),
     (with_variable(VariableLayout("x", "const", StoredLeaf(PROMISED))), "is mutable"),
     (
-        with_variable(
-            VariableLayout("x", "durable", StoredLeaf(dataclasses.replace(PROMISED, name="other")))
-        ),
+        with_variable(VariableLayout("x", "durable", StoredLeaf(replace(PROMISED, name="other")))),
         "other is not declared",
     ),
     (
@@ -257,7 +254,7 @@ def test_each_rule(model: Model, flaw: str) -> None:
 def test_an_option_must_determine_its_content() -> None:
     layout = next(v.stored for role in MODEL.roles for v in role.variables if v.name == "accepted")
     assert isinstance(layout, StoredOption)
-    loose = dataclasses.replace(ACCEPTED, unique=0)
+    loose = replace(ACCEPTED, unique=0)
     symbols = tuple(loose if symbol == ACCEPTED else symbol for symbol in MODEL.symbols)
     model = replace(MODEL, symbols=symbols)
     variable = VariableLayout("accepted", "durable", StoredOption(loose, layout.content))

@@ -45,27 +45,26 @@ from accordant.model.term import (
 
 def rebuild(term: Term, change: Callable[[Term], Term]) -> Term:
     """Return `term` with `change` done to its direct subterms, constants folded."""
-    match term:
-        case Var() | Truth() | Element():
-            return term
-        case Apply(symbol=symbol, arguments=arguments):
-            return Apply(symbol, tuple([change(argument) for argument in arguments]))
-        case Equal(left=left, right=right):
-            return equal(change(left), change(right))
-        case Not(operand=operand):
-            return negation(change(operand))
-        case And(operands=operands):
-            return conjunction([change(operand) for operand in operands])
-        case Or(operands=operands):
-            return disjunction([change(operand) for operand in operands])
-        case Implies(left=left, right=right):
-            return implication(change(left), change(right))
-        case Iff(left=left, right=right):
-            return equivalence(change(left), change(right))
-        case Ite(condition=condition, then=then, otherwise=otherwise):
-            return ite(change(condition), change(then), change(otherwise))
-        case Quantified(kind=kind, variables=variables, body=body):
-            return quantified(kind, variables, change(body))
+    if type(term) is Apply:  # as in `children`
+        return Apply(term.symbol, tuple([change(argument) for argument in term.arguments]))
+    if type(term) is Var or type(term) is Truth or type(term) is Element:
+        return term
+    if type(term) is Not:
+        return negation(change(term.operand))
+    if type(term) is And:
+        return conjunction([change(operand) for operand in term.operands])
+    if type(term) is Or:
+        return disjunction([change(operand) for operand in term.operands])
+    if type(term) is Equal:
+        return equal(change(term.left), change(term.right))
+    if type(term) is Quantified:
+        return quantified(term.kind, term.variables, change(term.body))
+    if type(term) is Implies:
+        return implication(change(term.left), change(term.right))
+    if type(term) is Iff:
+        return equivalence(change(term.left), change(term.right))
+    if type(term) is Ite:
+        return ite(change(term.condition), change(term.then), change(term.otherwise))
     assert_never(term)
 
 
@@ -80,9 +79,9 @@ def rename(term: Term, fresh: Callable[[Var], Var], free: Mapping[Var, Term]) ->
     If `fresh` never repeats a name, no variable of the result is bound twice, and nothing
     free in `free` is captured unless `fresh` makes its name.
     """
-    if isinstance(term, Var):
+    if type(term) is Var:
         return free.get(term, term)
-    if isinstance(term, Quantified):
+    if type(term) is Quantified:
         renamed = tuple([fresh(variable) for variable in term.variables])
         inner = {**free, **dict(zip(term.variables, renamed, strict=True))}
         return quantified(term.kind, renamed, rename(term.body, fresh, inner))

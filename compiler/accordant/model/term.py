@@ -7,42 +7,18 @@ what was asked for in every structure.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass
-from typing import Literal, TypeAlias, TypeVar, Union
+from collections.abc import Iterable
+from typing import Literal, TypeAlias, Union, assert_never, final
 
-_Class = TypeVar("_Class")
-
-
-class _Hashed:
-    """Room for a node's hash. Not a field: another process hashes texts in another way."""
-
-    __slots__ = ("_hash",)
-    _hash: int
+from msgspec import Struct
 
 
-def _hashed_once(node: type[_Class]) -> type[_Class]:
-    """Make a frozen dataclass remember its hash, which otherwise goes through all of a term.
-
-    The types say nothing of the attribute it is kept in, which is no field of the class.
-    """
-    structural: Callable[[_Class], int] = node.__hash__
-
-    def remembered(self: _Class) -> int:
-        try:
-            return self._hash  # type: ignore[attr-defined, no-any-return]
-        except AttributeError:
-            value = structural(self)
-            object.__setattr__(self, "_hash", value)
-            return value
-
-    node.__hash__ = remembered  # type: ignore[assignment, method-assign]
-    return node
+class _Node(Struct, frozen=True, cache_hash=True, gc=False):
+    """Compared and hashed in C; the hash, which goes through all of a term, only once."""
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Sort(_Hashed):
+@final
+class Sort(_Node, frozen=True):
     """A sort, by name. What kind of sort it is stands in the model's `SortDeclaration`."""
 
     name: str
@@ -54,9 +30,8 @@ class Sort(_Hashed):
 BOOL = Sort("Bool")
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Symbol(_Hashed):
+@final
+class Symbol(_Node, frozen=True):
     """A function or relation symbol.
 
     A relation is a symbol of sort `BOOL`. `mutable`: its meaning changes from state to state.
@@ -74,18 +49,16 @@ class Symbol(_Hashed):
         return self.name
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Var(_Hashed):
+@final
+class Var(_Node, frozen=True):
     """A variable: a parameter of an action, or bound by a quantifier or update."""
 
     name: str
     sort: Sort
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Truth(_Hashed):
+@final
+class Truth(_Node, frozen=True):
     """True or false."""
 
     value: bool
@@ -95,18 +68,16 @@ class Truth(_Hashed):
         return BOOL
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Element(_Hashed):
+@final
+class Element(_Node, frozen=True):
     """A member of an enum sort, by its name."""
 
     name: str
     sort: Sort
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Apply(_Hashed):
+@final
+class Apply(_Node, frozen=True):
     """A symbol applied to arguments."""
 
     symbol: Symbol
@@ -117,9 +88,8 @@ class Apply(_Hashed):
         return self.symbol.result
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Equal(_Hashed):
+@final
+class Equal(_Node, frozen=True):
     """Two terms of one sort are equal."""
 
     left: Term
@@ -130,9 +100,8 @@ class Equal(_Hashed):
         return BOOL
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Not(_Hashed):
+@final
+class Not(_Node, frozen=True):
     """Negation."""
 
     operand: Term
@@ -142,9 +111,8 @@ class Not(_Hashed):
         return BOOL
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class And(_Hashed):
+@final
+class And(_Node, frozen=True):
     """Conjunction of two operands or more."""
 
     operands: tuple[Term, ...]
@@ -154,9 +122,8 @@ class And(_Hashed):
         return BOOL
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Or(_Hashed):
+@final
+class Or(_Node, frozen=True):
     """Disjunction of two operands or more."""
 
     operands: tuple[Term, ...]
@@ -166,9 +133,8 @@ class Or(_Hashed):
         return BOOL
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Implies(_Hashed):
+@final
+class Implies(_Node, frozen=True):
     """Implication."""
 
     left: Term
@@ -179,9 +145,8 @@ class Implies(_Hashed):
         return BOOL
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Iff(_Hashed):
+@final
+class Iff(_Node, frozen=True):
     """Equivalence."""
 
     left: Term
@@ -192,9 +157,8 @@ class Iff(_Hashed):
         return BOOL
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Ite(_Hashed):
+@final
+class Ite(_Node, frozen=True):
     """`then` if `condition` holds, else `otherwise`; of any sort."""
 
     condition: Term
@@ -206,9 +170,8 @@ class Ite(_Hashed):
         return self.then.sort
 
 
-@_hashed_once
-@dataclass(frozen=True, slots=True)
-class Quantified(_Hashed):
+@final
+class Quantified(_Node, frozen=True):
     """`forall` or `exists` over one variable or more; variables of inner ones may shadow."""
 
     kind: Literal["forall", "exists"]
@@ -232,15 +195,12 @@ def conjunction(operands: Iterable[Term]) -> Term:
     """Return the conjunction of any number of formulas, flat."""
     flat: list[Term] = []
     for operand in operands:
-        match operand:
-            case Truth(value=True):
-                continue
-            case Truth(value=False):
-                return FALSE
-            case And(operands=inner):
-                flat.extend(inner)
-            case _:
-                flat.append(operand)
+        if type(operand) is And:
+            flat += operand.operands
+        elif type(operand) is not Truth:
+            flat.append(operand)
+        elif not operand.value:
+            return FALSE
     unique = list(dict.fromkeys(flat))
     if not unique:
         return TRUE
@@ -258,15 +218,12 @@ def disjunction(operands: Iterable[Term]) -> Term:
     """Return the disjunction of any number of formulas, flat."""
     flat: list[Term] = []
     for operand in operands:
-        match operand:
-            case Truth(value=False):
-                continue
-            case Truth(value=True):
-                return TRUE
-            case Or(operands=inner):
-                flat.extend(inner)
-            case _:
-                flat.append(operand)
+        if type(operand) is Or:
+            flat += operand.operands
+        elif type(operand) is not Truth:
+            flat.append(operand)
+        elif operand.value:
+            return TRUE
     unique = list(dict.fromkeys(flat))
     if not unique:
         return FALSE
@@ -398,24 +355,24 @@ def _quantified(kind: Literal["forall", "exists"], variables: Iterable[Var], bod
 
 
 def children(term: Term) -> tuple[Term, ...]:
-    """Return the direct subterms."""
-    match term:
-        case Apply(arguments=arguments):
-            return arguments
-        case And(operands=operands) | Or(operands=operands):
-            return operands
-        case Var() | Truth() | Element():
-            return ()
-        case Not(operand=operand):
-            return (operand,)
-        case Equal(left=left, right=right) | Implies(left=left, right=right):
-            return (left, right)
-        case Iff(left=left, right=right):
-            return (left, right)
-        case Ite(condition=condition, then=then, otherwise=otherwise):
-            return (condition, then, otherwise)
-        case Quantified(body=body):
-            return (body,)
+    """Return the direct subterms. All walks through terms come here, and `match` is far slower."""
+    if type(term) is Var:
+        return ()
+    if type(term) is Apply:
+        return term.arguments
+    if type(term) is And or type(term) is Or:
+        return term.operands
+    if type(term) is Not:
+        return (term.operand,)
+    if type(term) is Equal or type(term) is Implies or type(term) is Iff:
+        return (term.left, term.right)
+    if type(term) is Quantified:
+        return (term.body,)
+    if type(term) is Ite:
+        return (term.condition, term.then, term.otherwise)
+    if type(term) is Truth or type(term) is Element:
+        return ()
+    assert_never(term)
 
 
 def is_larger(term: Term, size: int, depth: int) -> bool:
@@ -433,13 +390,16 @@ def is_larger(term: Term, size: int, depth: int) -> bool:
 
 def free_variables(term: Term) -> frozenset[Var]:
     """Return the variables that occur free."""
-    match term:
-        case Var():
-            return frozenset((term,))
-        case Quantified(variables=variables, body=body):
-            return free_variables(body) - frozenset(variables)
-        case _:
-            return frozenset().union(*[free_variables(child) for child in children(term)])
+    found: set[Var] = set()
+    terms = [term]
+    for current in terms:
+        if type(current) is Var:
+            found.add(current)
+        elif type(current) is Quantified:
+            found |= free_variables(current.body).difference(current.variables)
+        else:
+            terms += children(current)
+    return frozenset(found)
 
 
 def free_among(variables: Iterable[Var], term: Term) -> set[Var]:
@@ -449,11 +409,11 @@ def free_among(variables: Iterable[Var], term: Term) -> set[Var]:
     stack: list[Term] = [term]
     while stack and missing:
         current = stack.pop()
-        if isinstance(current, Var):
+        if type(current) is Var:
             if current in missing:
                 missing.discard(current)
                 found.add(current)
-        elif isinstance(current, Quantified) and not missing.isdisjoint(current.variables):
+        elif type(current) is Quantified and not missing.isdisjoint(current.variables):
             inner = free_among(missing.difference(current.variables), current.body)
             found |= inner
             missing -= inner
@@ -468,7 +428,7 @@ def symbols_of(term: Term) -> frozenset[Symbol]:
     stack: list[Term] = [term]
     while stack:
         current = stack.pop()
-        if isinstance(current, Apply):
+        if type(current) is Apply:
             found.add(current.symbol)
         stack.extend(children(current))
     return frozenset(found)
