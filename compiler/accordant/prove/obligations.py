@@ -125,9 +125,9 @@ def obligations(
     """
     enums = members(encoded)
     axioms = tuple(
-        _hypothesis(axiom.name, axiom.formula, enums) for axiom in (*encoded.axioms, *facts)
+        hypothesis(axiom.name, axiom.formula, enums) for axiom in (*encoded.axioms, *facts)
     )
-    properties = tuple(_hypothesis(p.name, p.formula, enums) for p in encoded.properties)
+    properties = tuple(hypothesis(p.name, p.formula, enums) for p in encoded.properties)
     symbols = {p.name: symbols_of(p.formula) for p in encoded.properties}
     lifted = {p.name: lift_conditionals(_apart(p.formula)) for p in encoded.properties}
     originals = {action.name: action for action in model.actions}
@@ -176,7 +176,8 @@ def consequence(work: Obligations, name: str) -> Obligations:
     return replace(work, properties=others, tasks=(replace(task, inductive=True),), untouched=())
 
 
-def _hypothesis(name: str, formula: Term, enums: Mapping[Sort, tuple[Element, ...]]) -> Hypothesis:
+def hypothesis(name: str, formula: Term, enums: Mapping[Sort, tuple[Element, ...]]) -> Hypothesis:
+    """Return a closed formula of the encoded model as a hypothesis."""
     canonical = _apart(_solver_form(_apart(formula), True, enums))
     return Hypothesis(name, canonical, digest((canonical,), enums), symbols_of(canonical))
 
@@ -200,7 +201,7 @@ class Transition:
         self.inductive = action is not None
         name = numbered("p")
         parameters = action.parameters if action is not None else ()
-        self.constants: dict[Var, Term] = {parameter: name(parameter) for parameter in parameters}
+        self.constants = {parameter: name(parameter) for parameter in parameters}
         formal = numbered("f")
         bound = numbered("u")
         self.conditions: dict[Term, Var] = {}

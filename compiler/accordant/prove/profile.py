@@ -17,6 +17,7 @@ import z3
 from accordant.model.system import Model
 from accordant.model.term import And, Implies, Quantified, Term
 from accordant.prove.assumed import work_of
+from accordant.prove.chase import Chase
 from accordant.prove.facts import prove_facts
 from accordant.prove.obligations import Task
 from accordant.prove.prover import Prover, Theory
@@ -97,6 +98,10 @@ class _Counting(Prover):
         answer = solver.check()
         del listening
         return answer
+
+    def _chased(self, chase: Chase) -> None:
+        self.attempts += 1
+        self.instances += chase.instances
 
     def _formula(self, formula: Term, form: Form | None, label: str) -> Any:
         self._matching.translator.label = label

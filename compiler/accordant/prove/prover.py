@@ -8,7 +8,9 @@ The order of the attempts is what measurements on Paxos, shard transfer and Raft
    three in four of Raft, mostly in a hundredth of a second.
 2. *Matching* alone (see `triggers`), from the hypotheses that are near to the obligation, then from
    the slice, then from all. It can't find that there is no proof, but soon finds one where there
-   is: of the hundred obligations of Raft that the first glance leaves, all.
+   is: of the hundred obligations of Raft that the first glance leaves, all. Among these
+   attempts, and longer after them, comes the *chase* (see `chase`), which is not put off by many
+   hypotheses. Where it finds a state in which the obligation fails, little else is tried.
 3. The *plain* hypotheses: of those that say that something exists, and are on a cycle for it,
    the obligation's own property alone. Two such hypotheses feed each other without end. That
    proves of consistent hashing that each point has an owner, and each virtual node a neighbour.
@@ -58,9 +60,11 @@ from accordant.model.term import (
     free_variables,
     negation,
 )
+from accordant.prove.chase import HORIZON, WORK, Chase
 from accordant.prove.fragment import adds_no_cycle, alternations, functions
 from accordant.prove.memory import keep_memory
 from accordant.prove.obligations import Hypothesis, Task, opened, total_digest
+from accordant.prove.rules import Signature
 from accordant.prove.translate import Translator, assume
 from accordant.prove.triggers import Form, Matching, noticed
 
@@ -109,6 +113,7 @@ class _Attempt:
     form: Form | None = None  # only match, and so; None: as the solver likes
     owners: bool = False  # totality for the nodes that rigid functions give of constants, too
     further: tuple[Term, ...] = ()  # the task's formulas with more constants; values have next ones
+    horizon: int = 0  # if not 0, `chase` makes the instances, and the budget is its work
 
 
 def _total(symbol: Symbol) -> Term:
@@ -148,6 +153,7 @@ class Prover:
             if not s.mutable and len(s.arguments) == 1 and s.result in roles
         )
         self._matching = Matching(Translator(theory.members), theory.members, self._orders)
+        self._signature = Signature(theory.symbols, theory.total, theory.members)
         self._translated: dict[tuple[str, Form | None], Any] = {}
         self._quick: list[_Attempt] = []  # what is tried first
         self._worked: dict[str, int] = {}  # which of these proved the last task, by action
@@ -164,16 +170,18 @@ class Prover:
         """
         start = time.monotonic()
         status: Literal["sat", "unknown"] = "unknown"
-        reason = "the solver gave up"
+        reason, total = "the solver gave up", False  # total: all functions are so in that state
         if len(self._own) > _OWN:
             self._own.clear()
         for attempt in self._attempts(task, effort, near):
             left = deadline - time.monotonic()
             if left <= 0:
                 return Finding("late", frozenset(), "out of time", time.monotonic() - start)
-            if status == "sat" and not attempt.totality:
+            if status == "sat" and not (attempt.further if total else attempt.totality):
                 continue  # a state was found with no less assumed
-            answer, core, why = self._check(task, attempt, left)
+            answer, core, why = (self._chase if attempt.horizon else self._check)(
+                task, attempt, left
+            )
             if answer == z3.unsat:
                 self._remember(task, attempt)
                 return Finding("unsat", core, "", time.monotonic() - start)
@@ -181,7 +189,8 @@ class Prover:
                 continue  # less was assumed than is known
             if answer == z3.sat and attempt.whole:
                 status, reason = "sat", "the solver found a state in which it fails"
-                if attempt.totality:
+                total = bool(attempt.horizon)
+                if attempt.totality and not total:
                     break
             elif status != "sat" and answer == z3.unknown:
                 reason = f"the solver gave up ({why})"
@@ -197,7 +206,7 @@ class Prover:
             if quick is attempt:
                 self._worked[_action(task)] = number
                 return
-        if attempt.totality:
+        if attempt.totality and not attempt.horizon:
             self._total.add(_action(task))
 
     def _attempts(
@@ -215,6 +224,7 @@ class Prover:
             self._quick = [
                 _Attempt(slice_, whole, False, _GLANCE, seed),
                 _Attempt(near_, False, False, _MATCHING, seed, "both ways"),
+                _Attempt(everything, True, True, WORK // 10, seed, horizon=HORIZON),
                 _Attempt(slice_, False, False, _MATCHING, seed, "both ways"),
                 _Attempt(near_, False, True, _MATCHING, seed, "both ways"),
                 _Attempt(everything, False, False, _MATCHING, seed, "forward"),
@@ -232,6 +242,7 @@ class Prover:
             first = self._worked.get(_action(task), 0) % len(self._quick)
             yield self._quick[first]
             yield from (attempt for attempt in self._quick if attempt is not self._quick[first])
+            yield _Attempt(everything, True, True, WORK, seed + 1, horizon=HORIZON)
         if effort == "glance":
             return
         if effort != "on to long":
@@ -256,6 +267,7 @@ class Prover:
         for round_ in range(1, 6):
             budget = _BUDGET * 2**round_
             seed = self._seed + 2 + round_
+            yield _Attempt(everything, True, True, WORK * 2**round_, seed, horizon=HORIZON + round_)
             yield _Attempt(slice_, whole, False, budget, seed)
             yield _Attempt(everything, False, True, budget, seed, "both ways")
             if not whole:
@@ -361,6 +373,19 @@ class Prover:
             core = frozenset(str(literal) for literal in solver.unsat_core())
             return answer, core, ""
         return answer, frozenset(), solver.reason_unknown() if answer == z3.unknown else ""
+
+    def _chase(
+        self, task: Task, attempt: _Attempt, seconds: float
+    ) -> tuple[Any, frozenset[str], str]:
+        ranked = [(h, int(h.name != task.obligation.name)) for h in attempt.hypotheses]
+        chase = Chase(self._signature, task.formulas, ranked, attempt.seed)
+        result = chase.run(time.monotonic() + seconds, attempt.horizon, attempt.budget)
+        self._chased(chase)
+        answer = {"unsat": z3.unsat, "sat": z3.sat}.get(result.status, z3.unknown)
+        return answer, result.core, "too many instances"
+
+    def _chased(self, chase: Chase) -> None:
+        """Take note of the instances that were made."""
 
     def _ask(self, solver: Any) -> Any:
         """Return the solver's answer."""

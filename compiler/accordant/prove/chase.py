@@ -1,0 +1,301 @@
+"""Proofs in which the solver sees no quantifier: it is given the instances that its models break.
+
+Left to itself Z3 drowns in the instances of sixty invariants, most of them of transitivity. Here it
+finds a model of the instances so far; the evaluator looks for what is false in it; these instances
+are added; and so on, until there is no model (Ge and de Moura, Complete Instantiation for
+Quantified Formulas in Satisfiability Modulo Theories, 2009). Instances that bring new elements come
+last, and those of near terms first, up to a horizon (Feldman and others, Bounded Quantifier
+Instantiation for Checking Inductive Invariants, 2017).
+
+Which instances are chosen decides whether a proof is found, not whether it is one: see `rules`.
+Where none is found the last model shows what is missing.
+"""
+
+from __future__ import annotations
+
+import re
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass, field
+from functools import lru_cache
+from itertools import chain, count, groupby, islice, zip_longest
+from operator import attrgetter
+from typing import Literal, NamedTuple
+
+import z3
+
+from accordant.finite.compiled import Program
+from accordant.finite.indexes import Indexes
+from accordant.finite.normal import Normalizer
+from accordant.finite.structure import Row
+from accordant.model.term import (
+    Apply,
+    Quantified,
+    Symbol,
+    Term,
+    Var,
+    conjuncts,
+    exists,
+    forall,
+    negation,
+    symbols_of,
+)
+from accordant.prove.candidate import Candidate, Name, any_of, model_of
+from accordant.prove.obligations import Hypothesis, total_digest
+from accordant.prove.rules import Rule, Signature
+
+HORIZON = 4
+"""The depth of the terms at most that instances are made with."""
+
+WORK = 60_000
+"""Terms at most in all models that are looked at for one proof; about a second."""
+
+_STEPS, _LOOKED = 100, 4
+"""So many steps of the solver count as one of them, and so many instances that are looked at."""
+
+_SEEN, _TAKEN = 400, 30
+"""Of so many instances of a rule that a model breaks, so many are added."""
+
+_NEW = 10
+"""Instances at most that bring new elements to the next model."""
+
+_LATER, _LAST = 2, 6
+"""By how many ranks later comes what brings new elements; the rank of there being next values."""
+
+_BUDGET = 2_000_000
+"""Steps that the solver may take for one model."""
+
+_ELEMENTS = 120
+"""Elements of a model from which on it is given up."""
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """`unsat`, from the hypotheses of `core`; else what the `last` model was.
+
+    `sat`: all is true in it, but that the last value has a next one.
+    `horizon`: all but what is said of far terms. `constants`: what the
+    free variables of the formulas are called.
+    """
+
+    status: Literal["unsat", "sat", "horizon", "unknown"]
+    core: frozenset[str] = frozenset()
+    last: Candidate | None = None
+    constants: Mapping[Var, Name] = field(default_factory=dict)
+
+
+class _Active(NamedTuple):
+    """A rule that holds where an `atom` does, with terms for what it is given.
+
+    It is looked at after those of a lower `rank`, and for terms up to a depth of `reach`.
+    """
+
+    rule: Rule
+    atom: str
+    given: tuple[Name, ...] = ()
+    rank: int = 0
+    reach: int = 1 << 30
+
+
+class _Instance(NamedTuple):
+    active: _Active
+    terms: tuple[Name, ...]
+    depth: int
+
+    @property
+    def key(self) -> tuple[object, ...]:
+        return self.active.rule, self.active.atom, *(name.text for name in self.terms)
+
+    @property
+    def turn(self) -> int:
+        return self.active.rank + max(0, self.depth - _LATER * (not self.active.rule.witnesses))
+
+
+class Chase:
+    """One question: whether formulas in negation normal form have a model.
+
+    `instances`: how many were made of each hypothesis, by its digest; of the formulas by "".
+    """
+
+    def __init__(
+        self,
+        signature: Signature,
+        formulas: Sequence[Term],
+        hypotheses: Sequence[tuple[Hypothesis, int]],
+        seed: int = 0,
+    ) -> None:
+        """Each of the `hypotheses` has a rank: those of a higher one are looked at later.
+
+        Among them are the axioms of the orders, and that each function has one value at most.
+        """
+        self._signature, self._formulas = signature, formulas
+        self._hypotheses = [hypothesis for hypothesis, _ in hypotheses]
+        self._solver = z3.SimpleSolver(ctx=z3.Context())
+        self._solver.set("random_seed", seed, "rlimit", _BUDGET, "arith.solver", 2)
+        self._looked = 0  # at how many rules and broken instances
+        self._numbers = count()
+        self._constants: dict[str, Name] = {}
+        self._active: list[_Active] = []
+        self._made: set[tuple[object, ...]] = set()
+        self._digests: dict[str, str] = {}
+        self._assumed: dict[str, z3.BoolRef] = {}
+        self.instances: Counter[str] = Counter()
+        for hypothesis, rank in hypotheses:
+            if not signature.says(hypothesis):
+                self._give(hypothesis.digest, hypothesis.formula, rank)
+        for symbol in signature.successors:
+            if any(
+                symbol in h.symbols and any(s.mutable for s in h.symbols) for h, _ in hypotheses
+            ):
+                self._give(total_digest(symbol), _total(symbol), _LAST, reach=1)
+        own = [signature.rule(formula) for formula in formulas]
+        self._text = [*signature.declarations()]
+        for sort in signature.sorts:
+            self._declare(Name(2, any_of(signature, sort), sort))
+        free = dict.fromkeys(variable for rule in own for variable in rule.given)
+        self._free = {variable: self._new(variable, 0) for variable in free}
+        for rule in own:
+            self._add(_Active(rule, "true", tuple(self._free[v] for v in rule.given)), (), 0)
+
+    def _give(self, digest: str, formula: Term, rank: int, reach: int = 1 << 30) -> None:
+        atom, rule = f"h{len(self._digests)}", self._signature.rule(formula)
+        self._digests[atom] = digest
+        for part in rule.inner if _is_universal(rule.body) else [rule]:
+            later = _LATER if rank and part.witnesses else 0
+            self._active.append(_Active(part, atom, (), rank + later, reach))
+
+    def run(self, deadline: float, horizon: int = HORIZON, work: int = WORK) -> Result:
+        """Add instances until the question is settled, or until `deadline` (`time.monotonic`)."""
+        while work > self._steps // _STEPS + self._looked // _LOOKED:
+            answer = self._check() if time.monotonic() < deadline else z3.Z3_L_UNDEF
+            if answer == z3.Z3_L_FALSE:
+                atoms = (atom.decl().name() for atom in self._solver.unsat_core())
+                return Result("unsat", self._core({self._digests[atom] for atom in atoms}))
+            if answer != z3.Z3_L_TRUE:
+                break
+            last = Candidate(self._signature, model_of(self._solver), self._constants)
+            if sum(map(len, last.names.values())) > _ELEMENTS:
+                break
+            work -= last.terms
+            due, broken = self._due(last, horizon)
+            if not due:
+                return Result("horizon" if broken else "sat", last=last, constants=self._free)
+            for one in due:
+                self._made.add(one.key)
+                self._add(one.active, one.terms, one.depth + 1)
+        return Result("unknown")
+
+    @property
+    def _steps(self) -> int:
+        """How many the solver has taken."""
+        statistics = self._solver.statistics()
+        found = re.search(
+            r":rlimit-count\s+(\d+)", z3.Z3_stats_to_string(statistics.ctx.ref(), statistics.stats)
+        )
+        return int(found[1]) if found else 0
+
+    def _core(self, digests: Set[str]) -> frozenset[str]:
+        """Return what a proof leans on: some hypotheses, and what goes without saying of them."""
+        signature = self._signature
+        used = set[Symbol]().union(
+            *map(symbols_of, self._formulas),
+            *(h.symbols for h in self._hypotheses if h.digest in digests),
+        )
+        silent = [h for h in self._hypotheses if signature.says(h) and h.symbols <= used]
+        functions = used & signature.functions.keys()
+        assert functions <= {s for h in silent for s in h.symbols}, "a function may have two values"
+        return frozenset((*digests, *(h.digest for h in silent), *map(total_digest, functions)))
+
+    def _check(self) -> int:
+        solver = self._solver
+        solver.from_string("".join(self._text))
+        self._text.clear()
+        atoms = (z3.Ast * len(self._assumed))(*(atom.as_ast() for atom in self._assumed.values()))
+        return int(
+            z3.Z3_solver_check_assumptions(solver.ctx.ref(), solver.solver, len(atoms), atoms)
+        )
+
+    def _due(self, model: Candidate, horizon: int) -> tuple[list[_Instance], bool]:
+        """Return the instances to add, and whether the model breaks any."""
+        broken, turn = False, 1 << 30
+        found: list[_Instance] = []
+        self._active.sort(key=attrgetter("rank"))
+        for active in self._active:
+            if active.rank > turn:
+                break
+            for one in self._broken(active, model):
+                broken |= one.depth <= active.reach
+                if one.depth <= min(horizon, active.reach) and one.key not in self._made:
+                    found.append(one)
+                    turn = min(turn, one.turn)
+        due = [one for one in found if one.turn == turn]
+        making = groupby((one for one in due if one.active.rule.witnesses), attrgetter("active"))
+        in_turn = filter(None, chain(*zip_longest(*(list(some) for _, some in making))))
+        plain = [one for one in due if not one.active.rule.witnesses]
+        return [*plain, *islice(in_turn, _NEW)], broken
+
+    def _broken(self, active: _Active, model: Candidate) -> list[_Instance]:
+        """Return the nearest instances of a rule that are false in a model."""
+        if active.atom not in model.true and active.atom not in self._digests:
+            return []
+        rows = [*islice(breaking(active.rule)(model.state, *map(model.value, active.given)), _SEEN)]
+        self._looked += 1 + len(rows)
+        if not rows:
+            return []
+        columns = [model.names[variable.sort] for variable in active.rule.variables]
+        named = {tuple(map(dict.__getitem__, columns, row)) for row in rows}
+        nearest = sorted(
+            named, key=lambda row: (_depth(row), sum(n.depth for n in row), [n.text for n in row])
+        )
+        return [_Instance(active, row, _depth((*active.given, *row))) for row in nearest[:_TAKEN]]
+
+    def _add(self, active: _Active, terms: Sequence[Name], depth: int) -> None:
+        """Add an instance. The solver hears of a hypothesis with the first one."""
+        rule = active.rule
+        if active.atom in self._digests and active.atom not in self._assumed:
+            self._text.append(f"(declare-const {active.atom} Bool)")
+            self._assumed[active.atom] = z3.Bool(active.atom, self._solver.ctx)
+        self.instances[self._digests.get(active.atom, "")] += bool(terms)
+        names = dict(zip((*rule.given, *rule.variables), (*active.given, *terms), strict=True))
+        names |= {variable: self._new(variable, depth) for variable in rule.witnesses}
+        atoms = [f"q{next(self._numbers)}" for _ in rule.inner]
+        for inner, atom in zip(rule.inner, atoms, strict=True):
+            self._text.append(f"(declare-const {atom} Bool)")
+            self._active.append(_Active(inner, atom, tuple(names[v] for v in inner.given)))
+        text = rule.text.format(*atoms, **{v.name: name.text for v, name in names.items()})
+        self._text.append(f"(assert (=> {active.atom} {text}))")
+
+    def _new(self, variable: Var, depth: int) -> Name:
+        return self._declare(Name(depth, f"c{next(self._numbers)}", variable.sort))
+
+    def _declare(self, name: Name) -> Name:
+        self._constants[name.text] = name
+        self._text.append(f"(declare-const {name.text} {self._signature.sort(name.sort)})")
+        return name
+
+
+def _total(symbol: Symbol) -> Term:
+    """Return that each value of a counter has a next one."""
+    one, other = (Var(name, symbol.arguments[0]) for name in "xy")
+    return forall((one,), exists((other,), Apply(symbol, (one, other))))
+
+
+def _depth(names: Sequence[Name]) -> int:
+    return max([name.depth for name in names], default=0)
+
+
+def _is_universal(formula: Term) -> bool:
+    """Whether a formula says no more than that some rules hold."""
+    return all(isinstance(p, Quantified) and p.kind == "forall" for p in conjuncts(formula))
+
+
+@lru_cache(10_000)
+def breaking(rule: Rule) -> Callable[..., Iterator[Row]]:
+    """Return what yields the rows of which a rule is false, in a state, for what it is given."""
+    program = Program(rule.given, Indexes(), {})
+    program.normalizer = Normalizer()  # of quorums no more is known here than the facts
+    row = "".join(f"{program.name(variable)}, " for variable in rule.variables)
+    false = program.normalizer.formula(negation(rule.body))
+    program.collect(rule.variables, [false], rule.given, lambda: [f"yield ({row})"])
+    return program.build()[1]

@@ -1,0 +1,183 @@
+"""Quantified formulas as rules, whose instances have no quantifier: text for the solver.
+
+An instance of `forall x. p` is `p` with a term for `x`. What it says to exist gets a new constant.
+A `forall` inside of it gets a new atom, and is a rule of its own that holds where this atom does.
+
+Why it is sound. Take a structure in which the formulas are true. Instance after instance, let each
+new constant be an element that is said to exist, if there is one, and each new atom be what the
+`forall` is worth that it stands for. In negation normal form each part counts positively, so all
+instances are true. Hence if the instances have no model, the formulas have none, however the terms
+were chosen. An ordered sort is the solver's real numbers: instances speak of finitely many values,
+which can be put there in their order. So the solver knows of `<` what the order's axioms say.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import lru_cache
+from typing import assert_never
+
+from accordant.model.forms import miniscope, numbered, rename, transform
+from accordant.model.term import (
+    BOOL,
+    And,
+    Apply,
+    Element,
+    Equal,
+    Iff,
+    Implies,
+    Ite,
+    Not,
+    Or,
+    Quantified,
+    Sort,
+    Symbol,
+    Term,
+    Truth,
+    Var,
+    disjunction,
+    equal,
+    free_variables,
+)
+from accordant.prove.obligations import Hypothesis
+
+
+@dataclass(eq=False, slots=True)
+class Rule:
+    """That `body` holds for all `variables`; those that are `given` are bound outside of it.
+
+    `text` is the body with a place for a term of each of `given`, `variables` and `witnesses`, by
+    its name, and for an atom of each of the `inner` rules, by its number.
+    """
+
+    given: tuple[Var, ...]
+    variables: tuple[Var, ...]
+    body: Term
+    text: str = ""
+    witnesses: list[Var] = field(default_factory=list)
+    inner: list[Rule] = field(default_factory=list)
+
+
+class Signature:
+    """The sorts and symbols of a model, as the solver is told of them.
+
+    Of the relations that are `total`, those that stand for functions (see `relational`) are these
+    functions again. That is the same where each has one value, and no more. The others are the
+    `successors` of counters.
+    """
+
+    def __init__(
+        self,
+        symbols: Sequence[Symbol],
+        total: Sequence[Symbol],
+        members: Mapping[Sort, Sequence[Element]],
+    ) -> None:
+        self.members = members
+        self.successors = [symbol for symbol in total if not symbol.mutable]
+        graphs = [symbol for symbol in total if symbol.mutable]
+        self.functions = {
+            g: Symbol(g.name, g.arguments[:-1], g.arguments[-1], True) for g in graphs
+        }
+        self.orders = {s.arguments[0]: s for s in symbols if s.name.endswith(".<")}
+        others = (self.functions.get(s, s) for s in symbols if s not in self.orders.values())
+        self.names = {symbol: f"f{number}" for number, symbol in enumerate(others)}
+        self._sorts = {BOOL: "Bool", **dict.fromkeys(self.orders, "Real")}
+        for sort in (*members, *(s for f in self.names for s in (*f.arguments, f.result))):
+            self.sort(sort)
+        self.rule = lru_cache(10_000)(self._whole)
+
+    @property
+    def sorts(self) -> list[Sort]:
+        """The sorts of the symbols, and of all formulas so far."""
+        return [*self._sorts]
+
+    def sort(self, sort: Sort) -> str:
+        """Return what a sort is called."""
+        return self._sorts.setdefault(sort, f"S{len(self._sorts)}")
+
+    def element(self, element: Element) -> str:
+        """Return what a member of an enum is called."""
+        return f"{self.sort(element.sort)}_{self.members[element.sort].index(element)}"
+
+    def says(self, hypothesis: Hypothesis) -> bool:
+        """Whether a hypothesis goes without saying: it is of orders alone, or of one value each."""
+        if len(hypothesis.symbols) != 1:
+            return False
+        (symbol,) = hypothesis.symbols
+        if symbol in self.functions:
+            return hypothesis.name == f"unique {symbol.name}"
+        return symbol in self.orders.values() and hypothesis.name.startswith("order ")
+
+    def declarations(self) -> Iterator[str]:
+        """Yield the declarations of all sorts and symbols."""
+        for sort, name in self._sorts.items():
+            if sort in self.members:
+                members = "".join(f"({self.element(one)})" for one in self.members[sort])
+                yield f"(declare-datatype {name} ({members}))"
+            elif sort != BOOL and sort not in self.orders:
+                yield f"(declare-sort {name} 0)"
+        for symbol, name in self.names.items():
+            arguments = " ".join(map(self.sort, symbol.arguments))
+            yield f"(declare-fun {name} ({arguments}) {self.sort(symbol.result)})"
+
+    def _whole(self, formula: Term) -> Rule:
+        """Return a formula in negation normal form as a rule without variables."""
+        functional = miniscope(transform(rename(formula, numbered("x"), {}), self._as_function))
+        return self._rule((), rename(functional, numbered("y"), {}))
+
+    def _as_function(self, atom: Apply) -> Term:
+        if atom.symbol not in self.functions:
+            return atom
+        return equal(atom.arguments[-1], Apply(self.functions[atom.symbol], atom.arguments[:-1]))
+
+    def _rule(self, variables: tuple[Var, ...], body: Term) -> Rule:
+        given = sorted(free_variables(body).difference(variables), key=lambda v: v.name)
+        rule = Rule(tuple(given), variables, body)
+        rule.text = self._text(body, rule)
+        return rule
+
+    def _text(self, term: Term, rule: Rule) -> str:
+        def call(head: str, *parts: Term) -> str:
+            return f"({head} {' '.join(self._text(p, rule) for p in parts)})" if parts else head
+
+        match term:
+            case Var(name=name, sort=sort):
+                self.sort(sort)
+                return f"{{{name}}}"
+            case Truth(value=value):
+                return "true" if value else "false"
+            case Element():
+                return self.element(term)
+            case Apply(symbol=symbol, arguments=arguments):
+                return call(
+                    "<" if symbol in self.orders.values() else self.names[symbol], *arguments
+                )
+            case Equal(left=left, right=right):
+                return call("=", left, right)
+            case Not(operand=Apply() | Equal() | Var() as atom):
+                return call("not", atom)
+            case And(operands=operands):
+                return call("and", *operands)
+            case Or(operands=operands):
+                return call("or", *operands)
+            case Quantified(kind="exists", variables=variables, body=body):
+                rule.witnesses += variables
+                return self._text(body, rule)
+            case Quantified():
+                rule.inner.append(self._rule(*_prenex(term)))
+                return f"{{{len(rule.inner) - 1}}}"
+            case Not() | Implies() | Iff() | Ite():
+                raise AssertionError("not in negation normal form")
+        assert_never(term)
+
+
+def _prenex(term: Term) -> tuple[tuple[Var, ...], Term]:
+    """Return the variables of a clause, and its literals; no variable is bound twice."""
+    if isinstance(term, Quantified) and term.kind == "forall":
+        variables, body = _prenex(term.body)
+        return (*term.variables, *variables), body
+    if isinstance(term, Or):
+        parts = [_prenex(operand) for operand in term.operands]
+        return sum((variables for variables, _ in parts), ()), disjunction(b for _, b in parts)
+    return (), term

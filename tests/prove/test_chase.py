@@ -1,0 +1,112 @@
+"""Proofs by instances: none of what has a model, and a model of what has no proof."""
+
+from __future__ import annotations
+
+import math
+import random
+from collections import Counter
+from collections.abc import Sequence
+
+import pytest
+import z3
+from accordant.finite.evaluate import evaluate
+from accordant.model.term import (
+    BOOL,
+    Apply,
+    Equal,
+    Iff,
+    Quantified,
+    Sort,
+    Symbol,
+    Term,
+    Var,
+    conjunction,
+    disjunction,
+    negation,
+)
+from accordant.prove.assumed import work_of
+from accordant.prove.chase import Chase, Result
+from accordant.prove.facts import prove_facts
+from accordant.prove.obligations import Obligations, Task, hypothesis, total_digest
+from accordant.prove.rules import Signature
+from accordant.prove.translate import Translator
+from accordant.prove.verify import usable
+
+from tests.compiling import compile_spec
+
+THING = Sort("Thing")
+RED, NEAR = Symbol("red", (THING,), BOOL, True), Symbol("near", (THING, THING), BOOL, True)
+MATE, ONE = Symbol("mate", (THING,), THING, False), Symbol("one", (), THING, False)
+
+
+def formula(chance: random.Random, bound: Sequence[Var], depth: int) -> Term:
+    """Return a random formula, in which variables may hide others."""
+
+    def term() -> Term:
+        plain: Term = chance.choice(bound) if bound else Apply(ONE, ())
+        return Apply(MATE, (plain,)) if chance.random() < 0.2 else plain
+
+    def part() -> Term:
+        return formula(chance, bound, depth - 1)
+
+    if not depth:
+        atoms: list[Term] = [
+            Apply(RED, (term(),)),
+            Apply(NEAR, (term(), term())),
+            Equal(term(), term()),
+        ]
+        return chance.choice([*atoms, *map(negation, atoms)])
+    if len(bound) < 2 or chance.random() < 0.3:
+        new = Var(chance.choice("xyz"), THING)
+        body = formula(chance, [*bound, new], depth - 1)
+        return Quantified("forall" if chance.random() < 0.6 else "exists", (new,), body)
+    one, other = part(), part()
+    return chance.choice([conjunction((one, other)), disjunction((one, other)), Iff(one, other)])
+
+
+def test_random_formulas_are_what_the_solver_and_the_evaluator_say() -> None:
+    chance, answers = random.Random(1), Counter[str]()
+    signature, translator = Signature((RED, NEAR, MATE, ONE), (), {}), Translator({})
+    for _ in range(80):
+        formulas = [formula(chance, (), 4) for _ in range(2)]
+        given = {hypothesis("", one, {}): one for one in formulas}
+        result = Chase(signature, (), [(one, 1) for one in given]).run(math.inf, work=2_000)
+        answers[result.status] += 1
+        if result.status == "unsat":
+            solver = z3.SimpleSolver(ctx=translator.context)
+            solver.add([translator.term(f) for h, f in given.items() if h.digest in result.core])
+            assert solver.check() == z3.unsat
+        elif result.status == "sat":
+            assert result.last is not None
+            assert evaluate(conjunction(formulas), result.last.state, {})
+    assert min(answers["sat"], answers["unsat"]) > 15
+
+
+def chased(path: str) -> tuple[Obligations, list[tuple[Task, Result]]]:
+    model = compile_spec(path).model
+    work = work_of(model, usable(model, prove_facts(model, None)))
+    signature = Signature(work.model.symbols, work.total, work.members)
+    found = []
+    for task in work.tasks:
+        given = (*work.axioms, *work.properties) if task.inductive else work.axioms
+        ranked = [(one, int(one.name != task.obligation.name)) for one in given]
+        found.append((task, Chase(signature, task.formulas, ranked).run(math.inf)))
+    return work, found
+
+
+def test_paxos_is_proved_and_cores_have_what_goes_without_saying() -> None:
+    """The cache takes a core for all that a proof leans on."""
+    work, results = chased("specs/paxos.accord")
+    assert {result.status for _, result in results} == {"unsat"}
+    digests = {one.name: one.digest for one in (*work.axioms, *work.properties)}
+    for task, result in results:
+        for symbol in task.symbols.intersection(work.total):
+            assert {digests[f"unique {symbol.name}"], total_digest(symbol)} <= result.core
+        if any(symbol.name == "Ballot.<" for symbol in task.symbols):
+            assert digests["order Ballot: transitive"] in result.core
+
+
+@pytest.mark.parametrize("name", ["one_phase_paxos", "paxos_volatile_promise"])
+def test_what_is_wrong_has_a_model(name: str) -> None:
+    _, results = chased(f"specs/flawed/{name}.accord")
+    assert "sat" in {result.status for _, result in results}
