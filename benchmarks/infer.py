@@ -35,7 +35,7 @@ def main() -> None:
         start = time.perf_counter()
         one = bare(path)
         chosen = Options(options.time, options.seed, options.jobs)
-        found = find_with_rivals(one.model, chosen, options.jobs - 2)
+        found = find_with_rivals(one.model, chosen, options.jobs - 1)
         seconds = time.perf_counter() - start
         count = len(found.invariants)
         print(f"| `{path.stem}` | {count} | {seconds:.0f} | {verdict(one, found)} |", flush=True)

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import random
+from collections.abc import Sequence
 from pathlib import Path
 
 from accordant.command.front import compile_source
 from accordant.diagnostics import Source
 from accordant.explore.scope import Scope
 from accordant.infer import sizes
+from accordant.infer.lemma import Lemma, Part
+from accordant.infer.word import Word
 from accordant.model.system import Model
+from accordant.model.term import Sort
 
 REGISTRATION = """\
 protocol Registration
@@ -114,6 +119,38 @@ safety one_holder:
 """
 """In any finite number of nodes one has the greatest epoch. No proof can go through them all."""
 
+ELECTION = """\
+protocol Election
+
+quorum Majority of Voter: 2 * size > total
+fact majorities_meet: forall p, q: Majority: exists v: Voter: v in p and v in q
+
+request Stand
+message Ask
+message Yes
+
+role Candidate:
+    votes: set Voter
+    won: bool
+    on request Stand: broadcast Ask to Voter
+    on Yes from voter:
+        votes += voter
+        if votes includes Majority: won := true
+
+role Voter:
+    durable choice: option Candidate = none
+    on Ask from candidate when choice is none or choice = some candidate:
+        choice := some candidate
+        reply Yes
+
+invariant one_vote: forall v: Voter, c: Candidate: sent Yes from v to c implies v.choice = some c
+invariant counted: forall v: Voter, c: Candidate: v in c.votes implies v.choice = some c
+invariant enough:
+    forall c: Candidate:
+        c.won implies exists q: Majority: forall v: Voter: v in q implies v in c.votes
+safety one_winner: forall a, b: Candidate: a.won and b.won implies a = b
+"""
+
 
 def registration(text: str = REGISTRATION) -> Model:
     """Return the model of the spec."""
@@ -132,3 +169,23 @@ def written(folder: Path, text: str = REGISTRATION) -> Path:
     path = folder / "registration.accord"
     path.write_text(text, encoding="utf-8")
     return path
+
+
+def random_lemmas(words: Sequence[Word], count: int) -> list[Lemma]:
+    """Return lemmas that two words never hold together, for random elements."""
+    chance = random.Random(7)
+    found = []
+    for _ in range(count):
+        sorts: list[Sort] = []
+        parts = []
+        for word in chance.sample([word for word in words if not word.rigid], 2):
+            row = []
+            for formal in word.formals:
+                known = [i for i, sort in enumerate(sorts) if sort == formal.sort]
+                if not known or chance.random() < 0.4:
+                    known = [len(sorts)]
+                    sorts.append(formal.sort)
+                row.append(chance.choice(known))
+            parts.append(Part(word, tuple(row), chance.random() < 0.7))
+        found.append(Lemma.numbered(sorts, parts))
+    return found

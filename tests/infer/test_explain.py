@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from array import array
 from dataclasses import replace
 
 import pytest
 from accordant.explore.scope import carriers
-from accordant.infer import explain
 from accordant.infer.evidence import Evidence
-from accordant.infer.explain import Finder, _CompiledFinder, _PlainFinder, finder
+from accordant.infer.explain import NEVER, Finder, _CompiledFinder, _PlainFinder, finder
 from accordant.infer.facts import Facts
 from accordant.infer.lemma import Lemma
 from accordant.infer.words import vocabulary
@@ -21,75 +21,74 @@ def unreached() -> tuple[Evidence, Facts, bytes]:
     model = registration()
     scope = smallest(model)
     words = vocabulary(model)
-    evidence = Evidence(model, words, seed=1)
-    evidence.gather(scope, 500)
+    evidence = Evidence(model, words, seed=1, states=500)
+    evidence.gather([scope])
     members = carriers(model, scope)
     facts = Facts.of(model, words, {sort: len(elements) for sort, elements in members.items()})
     texts = [str(words[fact.word].term) for fact in facts.facts]
     return evidence, facts, bytes("Applicant.handles" in t and "sent" not in t for t in texts)
 
 
-def test_a_search_that_gives_up_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+def asked(facts: Facts, truth: bytes) -> Finder:
+    by = finder(facts, 1)
+    cost = [facts.words[fact.word].cost for fact in facts.facts]
+    by.ask(truth, array("i", (NEVER if i in facts.empty else c for i, c in enumerate(cost))))
+    return by
+
+
+@pytest.fixture(params=[_CompiledFinder, _PlainFinder])
+def kind(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> object:
+    """The finder that there is, with a C compiler and without one."""
+    if request.param is _PlainFinder:
+        for module in ("explain", "table"):
+            monkeypatch.setattr(f"accordant.infer.{module}.library", lambda: None)
+    return request.param
+
+
+def test_a_search_that_gives_up_says_so(kind: type[Finder]) -> None:
     evidence, facts, truth = unreached()
-    quick = finder(facts, evidence.tables, 1)
-    assert quick.explanations(truth, facts.cost)
-    assert not quick.gave_up
-    monkeypatch.setattr(explain, "_EFFORT", 0)
-    assert not quick.explanations(truth, facts.cost)
-    assert quick.gave_up
+    by = asked(facts, truth)
+    assert by.next(evidence.tables, patience=0) is None
+    assert by.gave_up
+    assert by.next(evidence.tables) is not None
+    assert not by.gave_up
 
 
-def test_what_has_no_cheapest_explanation_in_time_has_another(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_what_has_no_cheapest_explanation_in_time_has_another() -> None:
     evidence, facts, truth = unreached()
-    monkeypatch.setattr(explain, "_EFFORT", 1)
-    (found,) = finder(facts, evidence.tables, 1).explanations(truth, facts.cost, more=0)
-    assert evidence.refute(Lemma.of(facts, found.facts, truth)) is None
-    for fact in found.facts:
-        fewer = [other for other in found.facts if other != fact]
-        assert evidence.refute(Lemma.of(facts, fewer, truth)) is not None
+    little = 1e-8
+    while (found := asked(facts, truth).next(evidence.tables, patience=little)) is None:
+        little *= 1.5
+    assert asked(facts, truth).next(evidence.tables, 1_000, little) is None
+    assert evidence.allows(Lemma.of(facts, found.facts, truth))
 
 
-@pytest.mark.parametrize("compiled", [True, False])
-def test_that_there_is_one_more_node_explains_nothing(compiled: bool) -> None:
+def test_that_there_is_one_more_node_explains_nothing(kind: type[Finder]) -> None:
     """It is so in every instance that is large enough, whatever was not seen in a smaller one."""
     model = registration()
     words, scope = vocabulary(model), smallest(model)
-    alone = replace(scope, sizes=tuple((name, 1) for name, _ in scope.sizes))
-    evidence = Evidence(model, words, seed=1)
-    evidence.gather(alone, 500)
+    evidence = Evidence(model, words, seed=1, states=500)
+    evidence.gather([replace(scope, sizes=tuple((name, 1) for name, _ in scope.sizes))])
     sizes = {sort: len(elements) for sort, elements in carriers(model, scope).items()}
     facts = Facts.of(model, words, sizes)
     truth = bytes(len(facts.facts))  # nothing was sent, and no two elements are the same
-
-    def leaves_one_idle(facts: Facts) -> bool:
-        by = finder(facts, evidence.tables, 1)
-        if not compiled:
-            by = _PlainFinder(facts, evidence.tables, 1)
-        best = by.explanations(truth, facts.cost, more=0)[0]
-        kinds = [(words[facts.facts[n].word].kind, facts.facts[n].row) for n in best.facts]
-        busy = {element for kind, row in kinds if kind != "equal" for element in row}
-        return any(not busy.issuperset(row) for kind, row in kinds if kind == "equal")
-
-    assert not leaves_one_idle(facts)
-    assert leaves_one_idle(replace(facts, rigid=facts.rigid.replace(b"\2", b"\1")))
+    best = asked(facts, truth).next(evidence.tables)
+    assert best is not None
+    assert not Lemma.of(facts, best.facts, truth).has_idle()
+    assert len(best.facts) == 3, "that two differ, and something of each"
 
 
-def test_both_finders_explain_the_same_state() -> None:
+def test_an_explanation_holds_and_needs_each_of_its_facts(kind: type[Finder]) -> None:
     evidence, facts, truth = unreached()
-
-    def explained(by: Finder) -> Lemma:
-        best = by.explanations(truth, facts.cost)[0]
-        return Lemma.of(facts, best.facts, truth)
-
-    quick = finder(facts, evidence.tables, 1)
-    assert isinstance(quick, _CompiledFinder)
-    compiled = explained(quick)
-    plain = explained(_PlainFinder(facts, evidence.tables, 1))
-    for lemma in (compiled, plain):
-        assert evidence.refute(lemma) is None
-        for part in lemma.parts:  # and each of them is needed for that
-            rest = tuple(other for other in lemma.parts if other is not part)
-            if any(not other.word.rigid for other in rest):
-                assert evidence.refute(Lemma(lemma.sorts, rest)) is not None
+    by = asked(facts, truth)
+    assert isinstance(by, kind)
+    best = by.next(evidence.tables)
+    assert best is not None
+    assert evidence.allows(Lemma.of(facts, best.facts, truth))
+    for fact in best.facts:
+        assert not evidence.allows(Lemma.of(facts, {*best.facts} - {fact}, truth))
+    by.ban(best.facts[0])
+    other = by.next(evidence.tables)
+    assert other is not None
+    assert best.facts[0] not in other.facts
+    assert other.price >= best.price

@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import pytest
 from accordant.deadline import OutOfTime
-from accordant.infer.find import Found, Options, _Finding, find
-from accordant.infer.lemma import Lemma, Part
+from accordant.infer.find import Found, Options, find
 from accordant.infer.quorum_facts import missing_facts
 from accordant.infer.search import Search, Stuck
-from accordant.infer.words import Word
-from accordant.model.term import Apply, Var
 from accordant.prove.verify import VerifyOptions, verify
 from msgspec.structs import replace
 
@@ -35,16 +32,18 @@ def test_what_is_missing_is_found(native: bool) -> None:
     assert proved("\n".join([REGISTRATION, *(d.text for d in result.invariants)]))
 
 
-def test_an_attempt_that_takes_long_is_followed_by_another(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_attempt_that_leads_nowhere_is_followed_by_another(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     run, times = Search.run, [0]
 
-    def late_at_first(self: Search) -> Stuck | None:
+    def stuck_at_first(self: Search) -> Stuck | None:
         times[0] += 1
         if times[0] == 1:
-            raise OutOfTime
+            return Stuck("one_owner", None)
         return run(self)
 
-    monkeypatch.setattr(Search, "run", late_at_first)
+    monkeypatch.setattr(Search, "run", stuck_at_first)
     assert found(REGISTRATION).complete
 
 
@@ -61,32 +60,28 @@ def test_what_is_never_so_again_is_a_reachable_state(native: bool) -> None:
     assert result.complete
 
 
-def test_invariants_are_called_by_what_they_say() -> None:
-    result = found(TICKETS)
-    assert {declaration.name for declaration in result.invariants} == {
-        "ask_at_most_highest",
-        "ask_is_own",
-    }
+def test_invariants_are_merged_and_called_by_what_they_say() -> None:
+    (one,) = found(TICKETS).invariants
+    assert one.name in ("ask_at_most_highest", "ask_is_own")
+    given, then = one.text.strip().splitlines()[-1].strip().split(" implies ")
+    assert given == "sent Ask(t) from p"
+    assert {*then.split(" and ")} == {"t.owner = p", "t <= p.highest"}
 
 
 def test_nothing_leans_on_there_being_finitely_many_nodes() -> None:
     assert found(TOKEN).complete
 
 
-def test_what_is_told_of_a_search_without_success_is_proved() -> None:
-    model = registration(ALARM)
-    pressed, rings = (
-        Word((node,), Apply(symbol, (node,)), 1)
-        for name in ("Button.pressed", "sent.Ring")
-        for symbol in model.symbols
-        if symbol.name == name
-        for node in [Var("b", symbol.arguments[0])]
-    )
-    button = pressed.formals[0].sort
-    always = Lemma((button,), (Part(pressed, (0,), truth=False),))
-    pressed_if_it_rings = Lemma((button,), (Part(rings, (0,), True), *always.parts))
-    finding = _Finding(model, Options(), lambda text: None)
-    assert finding._proved([always, pressed_if_it_rings]) == [pressed_if_it_rings]
+def test_when_time_runs_out_what_holds_is_told_and_what_is_open() -> None:
+    def late(text: str) -> None:
+        if text.startswith("1 invariants found"):
+            raise OutOfTime
+
+    result = find(registration(), Options(seconds=600.0, states=500), late)
+    assert (result.complete, result.broken) == (False, "one_owner")
+    assert result.open is not None
+    without = REGISTRATION[: REGISTRATION.index("safety")]
+    assert proved("\n".join([without, *(d.text for d in result.invariants)]))
 
 
 def test_facts_about_quorums_are_found_too() -> None:

@@ -1,9 +1,11 @@
-"""What the prover leaves open matters only if something leans on it."""
+"""Claims for all sizes, one after the other; and the step that shows what a proof lacks."""
 
 from __future__ import annotations
 
-from accordant.infer.proof import prove
-from accordant.prove.solve import NOT_ASKED
+from accordant.deadline import Deadline
+from accordant.finite.evaluate import evaluate
+from accordant.finite.successors import machine
+from accordant.infer.proof import Proofs
 
 from tests.infer.specimens import REGISTRATION, registration
 
@@ -16,23 +18,38 @@ invariant handles_are_owned:
 
 invariant nobody_asks:
     forall h: Handle: not requested Register(h)
+
+invariant all_are_owned:
+    forall h: Handle: Registrar.owner[h] != none
 """
 
 
-def test_what_nothing_leans_on_may_be_open() -> None:
-    outcome = prove(registration(WITH_INVARIANTS), (), (), 60.0)
-    assert {answer.obligation.name for answer in outcome.open} == {"nobody_asks"}
-    assert outcome.holds(["one_owner"])
-    assert not outcome.holds(["one_owner", "nobody_asks"])
-
-
-def test_once_enough_is_open_the_rest_is_not_asked() -> None:
+def test_a_proof_says_what_it_leans_on() -> None:
     model = registration(WITH_INVARIANTS)
-    whole = prove(model, (), (), 60.0)
-    some = prove(model, (), (), 60.0, enough=lambda failed: failed == 1)
-    assert len(some.answers) == len(whole.answers)
-    asked = [answer for answer in some.open if answer.outcome is not NOT_ASKED]
-    assert [answer.obligation.name for answer in asked] == ["nobody_asks"]
-    others = prove(model, (), (), 60.0, asked=lambda one: one.name != "nobody_asks")
-    assert {answer.obligation.name for answer in others.open} == {"nobody_asks"}
-    assert all(answer.outcome is NOT_ASKED for answer in others.open)
+    one_owner, granted, handles, *_ = model.properties
+    proofs = Proofs(model, Deadline(None))
+    assert proofs.needed(one_owner, [granted, handles]) == [granted, handles]
+    assert {action for _, action in proofs.uses(one_owner)} == {"Applicant.on_granted"}
+    assert proofs.needed(one_owner, [granted]) is None, "what was proved before leans on more"
+
+
+def test_what_is_told_of_a_search_without_success_is_proved() -> None:
+    """No step breaks that all are owned, but it is not so at the beginning."""
+    model = registration(WITH_INVARIANTS)
+    proved = Proofs(model, Deadline(None)).among(model.properties, {})
+    assert {*proved} == {*model.properties[:3]}
+    assert not Proofs(model, Deadline(0)).among(model.properties, {})
+
+
+def test_where_there_is_no_proof_there_is_a_step() -> None:
+    model = registration()
+    (one_owner,) = model.properties
+    proofs = Proofs(model, Deadline(None))
+    assert proofs.needed(one_owner, []) is None
+    assert not proofs.insist(long=True)
+    found = proofs.breaking()
+    assert found is not None
+    after = machine(model).apply(found.step.action, found.state, found.step.arguments)
+    assert evaluate(one_owner.formula, found.state, {})
+    assert not evaluate(one_owner.formula, after, {})
+    assert {symbol.name for symbol, _ in found.core} == {"sent.Granted", "Applicant.handles"}

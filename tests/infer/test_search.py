@@ -1,56 +1,73 @@
-"""What the prover can't show is said in other words."""
+"""The search for lemmas goes on where an instance is too small, and where it has lost some."""
 
 from __future__ import annotations
 
+import pytest
 from accordant.deadline import Deadline
+from accordant.infer import greater, sizes
 from accordant.infer.evidence import Evidence
-from accordant.infer.lemma import Lemma
+from accordant.infer.guesses import Guesses
+from accordant.infer.proof import Proofs
 from accordant.infer.search import Search
-from accordant.infer.steps import Claim
+from accordant.infer.steps import Steps
 from accordant.infer.words import vocabulary
 
-from tests.infer.specimens import registration, smallest
+from tests.infer.specimens import REGISTRATION, registration, smallest
+
+FEW = (
+    REGISTRATION[: REGISTRATION.index("safety")]
+    + """\
+safety few_owners:
+    forall a, b, c: Applicant, h: Handle:
+        h in a.handles and h in b.handles and h in c.handles implies a = b or b = c or a = c
+"""
+)
+"""Two applicants can't break it."""
 
 
-def searched() -> Search:
-    """Return a search that has made the property inductive."""
-    model = registration()
-    scope = smallest(model)
-    evidence = Evidence(model, vocabulary(model), seed=1)
-    evidence.gather(scope, 2_000)
-    search = Search(model, scope, evidence, 1, Deadline(60))
+def begun(text: str) -> tuple[Search, Evidence]:
+    model, never = registration(text), Deadline(None)
+    scope = sizes.as_proofs_see(model, smallest(model))
+    evidence = Evidence(model, vocabulary(model), seed=1, states=500)
+    evidence.gather([scope])
+    return Search(Steps(model, scope, never), Proofs(model, never), evidence, 1), evidence
+
+
+def test_it_goes_on_in_an_instance_that_shows_what_is_missing() -> None:
+    search, _ = begun(FEW)
     assert search.run() is None
-    return search
+    assert search.steps.transition.scope.size("Applicant") == 3
 
 
-def test_other_lemmas_take_the_place_of_one() -> None:
-    search = searched()
-    gone = search.lemmas[0]
-    assert search.avoid([gone], Deadline(30))
-    assert all(claim.source != gone.source for claim in search.claims)
-    assert all(claim.inductive for claim in search.needed())
+def test_the_provers_step_does_where_greater_instances_take_too_long(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(greater, "_SECONDS", 0.0)
+    search, _ = begun(FEW)
+    assert search.run() is None
+    assert search.steps.transition.scope.size("Applicant") == 2
+    assert search.argument.lemmas
 
 
-def test_the_search_can_go_on_when_that_took_too_long() -> None:
-    """The time for other lemmas is not that of the search."""
-    search = searched()
-    assert not search.avoid(search.lemmas, Deadline(0))
-    assert search.steps.deadline.remaining > 0
-    search.run()
+def test_what_leans_on_a_lemma_is_open_without_it() -> None:
+    search, _ = begun(REGISTRATION)
+    assert search.run() is None
+    argument = search.argument
+    argument.drop([*argument.lemmas])
+    assert not argument.needs
+    assert not argument.proved
+    search.begin_again(2)
+    assert search.run() is None
+    assert argument.proved.issuperset(argument.needed())
 
 
-def test_what_is_shown_is_believed_with_what_it_leans_on() -> None:
-    search = searched()
-    leaning = next(claim for claim in search.needed() if claim.needs)
-    shown = {_named(leaning): [_named(other) for other in leaning.needs]}
-    leaning.inductive = False
-    search.believe(shown)
-    assert leaning.inductive
-    leaning.inductive = False
-    search.lemmas = [claim for claim in search.lemmas if claim not in leaning.needs]
-    search.believe(shown)
-    assert not leaning.inductive
-
-
-def _named(claim: Claim) -> Lemma | str:
-    return claim.source if isinstance(claim.source, Lemma) else claim.name
+def test_another_lemma_takes_the_place_of_one_that_leads_nowhere() -> None:
+    search, evidence = begun(REGISTRATION)
+    (one_owner,) = search.argument.wanted
+    assert search.steps.needed(one_owner, []) is None
+    found, guesses = search.steps.breaking(one_owner), Guesses(evidence, 1, Deadline(None))
+    first = next(guesses.against(found))
+    guesses.avoid(first)
+    others = [*guesses.against(found)]
+    assert others
+    assert first not in others

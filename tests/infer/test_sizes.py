@@ -30,8 +30,11 @@ def test_neither_everybody_nor_anybody_is_a_quorum_by_itself() -> None:
     assert scope.parameters == (("capacity", 1),)
 
 
-def test_two_kinds_of_quorums_are_not_the_same_sets() -> None:
-    """Of four nodes, one of them faulty, three are enough echoes, and enough to be certain."""
-    scope = sizes.first(compile_spec("specs/reliable_broadcast.accord").model)
+def test_no_greater_instance_has_more_of_what_there_is_one_of() -> None:
+    """There is one master, and what is reached for one question has nothing to do with others."""
+    model = compile_spec("specs/chain_replication.accord").model
+    scope = sizes.first(model)
     assert scope is not None
-    assert scope.size("Node") == 5
+    greater = [*sizes.greater(model, sizes.as_proofs_see(model, scope))]
+    grown = {name for one in greater for name, size in one.sizes if size > scope.size(name)}
+    assert grown == {"Replica", "Value", "Index", "View"}

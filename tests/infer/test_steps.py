@@ -2,60 +2,63 @@
 
 from __future__ import annotations
 
-import random
-from collections.abc import Collection, Sequence
-
 import pytest
 from accordant.deadline import Deadline
-from accordant.infer.lemma import Lemma, Part
-from accordant.infer.sizes import first
-from accordant.infer.steps import Row, Steps
-from accordant.infer.words import Word, vocabulary
-from accordant.model.term import Sort
+from accordant.explore.expansion import Expansion
+from accordant.explore.unrolling import Unrolling
+from accordant.finite.evaluate import evaluate
+from accordant.finite.successors import machine
+from accordant.infer.sizes import as_proofs_see
+from accordant.infer.steps import Steps
+from accordant.infer.words import vocabulary
+from accordant.prove.facts import prove_facts
+from accordant.prove.verify import usable
+from msgspec.structs import replace
 
-from tests.compiling import compile_spec
-
-
-class EveryRow(Steps):
-    """Asks for a step that breaks a claim for each row of elements, whatever these are called."""
-
-    def _is_first(self, sorts: Collection[Sort], row: Row) -> bool:
-        return True
-
-
-def guesses(words: Sequence[Word], count: int) -> list[Lemma]:
-    """Return lemmas that two words never hold together, for random elements."""
-    chance = random.Random(7)
-    found = []
-    for _ in range(count):
-        sorts: list[Sort] = []
-        parts = []
-        for word in chance.sample([word for word in words if not word.rigid], 2):
-            row = []
-            for formal in word.formals:
-                known = [i for i, sort in enumerate(sorts) if sort == formal.sort]
-                if not known or chance.random() < 0.4:
-                    known = [len(sorts)]
-                    sorts.append(formal.sort)
-                row.append(chance.choice(known))
-            parts.append(Part(word, tuple(row), chance.random() < 0.7))
-        found.append(Lemma.numbered(sorts, parts))
-    return found
+from tests.compiling import compile_spec, model_of
+from tests.infer.specimens import ELECTION, random_lemmas, registration, smallest
 
 
 @pytest.mark.parametrize("name", ["paxos", "shard_transfer"])
-def test_elements_that_differ_in_name_alone_are_asked_about_once(name: str) -> None:
-    """In Paxos the least ballot has an owner, and quorums have members: these are told apart."""
-    model = compile_spec(f"specs/{name}.accord").model.without_instances
-    scope = first(model)
-    assert scope is not None
-    lemmas = guesses(vocabulary(model), 60)
-    few, all_rows = (kind(model, scope, Deadline(60)) for kind in (Steps, EveryRow))
-    broken, cases = [], []
-    for steps in (few, all_rows):
-        claims = [steps.lemma(str(number), lemma) for number, lemma in enumerate(lemmas)]
-        broken.append([steps.needed(claim, []) is None for claim in claims])
-        cases.append(sum(len(claim.cases) for claim in claims))
-    assert broken[0] == broken[1]
-    assert {*broken[0]} == {True, False}
-    assert cases[0] < cases[1]
+def test_a_step_is_found_where_the_search_for_executions_has_one(name: str) -> None:
+    """That grounds each way to take a step, and each row of a claim, whatever its elements."""
+    model, never = compile_spec(f"specs/{name}.accord").model.without_instances, Deadline(None)
+    steps, expansion = Steps(model, smallest(model), never), Expansion(model, smallest(model))
+    every = Unrolling(expansion, from_initial=False)
+    every.grow()
+    answers = set()
+    for lemma in random_lemmas(vocabulary(model), 60):
+        holds = expansion.holds(lemma.formula)
+        broken = every.solve([every.literal(0, holds), -every.literal(1, holds)], never)
+        assert (steps.needed(lemma, []) is None) == broken
+        answers.add(broken)
+        if broken:
+            found = steps.breaking(lemma)
+            action, arguments = found.step.action, found.step.arguments
+            for state in (found.state, *found.others[:1]):
+                assert evaluate(action.guard, state, arguments)
+                assert evaluate(lemma.formula, state, {})
+                assert not evaluate(
+                    lemma.formula, machine(model).apply(action, state, arguments), {}
+                )
+    assert answers == {True, False}
+
+
+def test_a_state_has_nothing_in_it_without_a_need() -> None:
+    model = registration()
+    steps = Steps(model, smallest(model), Deadline(None))
+    assert steps.needed(model.properties[0], []) is None
+    state = steps.breaking(model.properties[0]).state
+    rows = {symbol.name: len(rows) for symbol, rows in state.relations.items() if rows}
+    assert rows == {"sent.Granted": 1, "Applicant.handles": 1}
+
+
+@pytest.mark.parametrize("with_facts", [True, False])
+def test_of_quorums_a_proof_knows_the_facts(with_facts: bool) -> None:
+    model = model_of(ELECTION)
+    facts = usable(model, prove_facts(model, None)) if with_facts else ()
+    model, scope = replace(model, axioms=(*model.axioms, *facts)), smallest(model)
+    real, free = (Steps(model, s, Deadline(None)) for s in (scope, as_proofs_see(model, scope)))
+    (one_winner,) = (one for one in model.properties if one.kind == "safety")
+    assert real.needed(one_winner, model.properties) is not None, "two majorities do meet"
+    assert (free.needed(one_winner, model.properties) is not None) == with_facts

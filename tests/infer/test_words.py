@@ -4,15 +4,20 @@ from __future__ import annotations
 
 import pytest
 from accordant.command.found import extended
+from accordant.deadline import Deadline
+from accordant.explore.expansion import Expansion
 from accordant.explore.scope import carriers
+from accordant.explore.unrolling import Unrolling
+from accordant.infer.declaration import Declaration
 from accordant.infer.declare import declarations
 from accordant.infer.facts import Facts
 from accordant.infer.lemma import Lemma
 from accordant.infer.phrase import Phrases, name_variables
 from accordant.infer.words import vocabulary
+from msgspec.structs import replace
 
 from tests.compiling import compile_spec
-from tests.infer.specimens import registration, smallest
+from tests.infer.specimens import random_lemmas, registration, smallest
 
 VERDICTS = """\
 protocol Verdicts
@@ -52,3 +57,20 @@ def test_of_a_faulty_node_only_is_said_what_means_something(path: str) -> None:
     lemmas = {Lemma.of(facts, [n], [held] * count) for n in range(count) for held in (True, False)}
     taken = [property_.name for property_ in model.properties]
     assert extended(one, declarations(model, tuple(lemmas), taken)).warnings == one.warnings
+
+
+@pytest.mark.parametrize("name", ["multi_paxos", "primary_backup", "three_phase_commit"])
+def test_a_declaration_says_what_its_lemma_does(name: str) -> None:
+    """Of sets of records, of optional fields, and of a message that two roles send."""
+    one = compile_spec(f"specs/{name}.accord")
+    lemmas = random_lemmas(vocabulary(one.model), 80)
+    taken, said = [p.name for p in one.model.properties], list[Declaration]()
+    for lemma in lemmas:
+        said += declarations(one.model, [lemma], taken)
+        taken.append(said[-1].name)
+    model = extended(one, said).model
+    expansion = Expansion(replace(model, actions=()), smallest(one.model))
+    states = Unrolling(expansion, from_initial=False)
+    for lemma, read, text in zip(lemmas, model.properties[-len(said) :], said, strict=True):
+        same = expansion.circuit.equivalence(*map(expansion.holds, (lemma.formula, read.formula)))
+        assert not states.solve([-states.literal(0, same)], Deadline(None)), text.text

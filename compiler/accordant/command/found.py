@@ -229,7 +229,7 @@ def _find(one: Compiled, options: VerifyOptions, progress: Progress, seconds: fl
     from accordant.infer.rivals import find_with_rivals
 
     chosen = Options(seconds, options.seed, options.jobs, options.cache)
-    others = options.jobs - 3  # one more looks for executions
+    others = options.jobs - 2  # one more looks for executions
     return find_with_rivals(one.model, chosen, others, lambda text: progress(0, 1, text))
 
 

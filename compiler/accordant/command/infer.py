@@ -35,7 +35,7 @@ def run(options: argparse.Namespace) -> int:
             found = find_with_rivals(
                 one.model,
                 Options(options.time, options.seed, options.jobs, cache),
-                options.jobs - 2,
+                options.jobs - 1,
                 lambda text: advance(0, 1, text),
             )
         if found.complete and not _is_proved(extended(one, found.invariants), options, cache):

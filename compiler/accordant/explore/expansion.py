@@ -118,10 +118,7 @@ class Expansion:
         if sum(map(self.ground.variables_of, self.mutable)) > MOST_VARIABLES:
             raise OutOfTime
         for symbol in self.mutable:
-            if symbol.result == BOOL:
-                self.ground.relations[symbol] = self.ground.new_relation(symbol)
-            else:
-                self.ground.functions[symbol] = self.ground.new_function(symbol)
+            self.ground.add(symbol)
         self.width = self.circuit.count + 1 - self.rigid_end
         for _ in range(self.width):
             self.circuit.variable()
@@ -161,17 +158,7 @@ class Expansion:
 
     def one_value_each(self) -> Iterator[Clause]:
         """Yield the clauses that make a state total: one value a function, a partial at most."""
-        for symbol in self.mutable:
-            if symbol.result != BOOL:
-                yield from self.ground.one_value(self.ground.functions[symbol])
-            elif symbol.unique:
-                groups: dict[PlaceRow, list[Literal]] = {}
-                for row, literal in self.ground.relations[symbol].items():
-                    groups.setdefault(row[: -symbol.unique], []).append(literal)
-                for literals in groups.values():
-                    for index, literal in enumerate(literals):
-                        for other in literals[:index]:
-                            yield [-literal, -other]
+        return self.ground.one_value_each(self.mutable)
 
     # --- initial state --------------------------------------------------------------------
 
@@ -310,36 +297,7 @@ class Expansion:
 
     def structure(self, rigid: frozenset[Literal], state: frozenset[Literal]) -> Structure:
         """Return the structure in which exactly the given variables are true."""
-        ground = self.ground
-        carriers = ground.carriers
-        true = rigid | state
-
-        def elements(sorts: tuple[Sort, ...], row: PlaceRow) -> tuple[Value, ...]:
-            return tuple(carriers[sort][place] for sort, place in zip(sorts, row, strict=True))
-
-        def value(symbol: Symbol, choice: Place | Choice) -> Value:
-            if isinstance(choice, int):
-                return carriers[symbol.result][choice]
-            return next(carriers[symbol.result][p] for p, literal in choice if literal in true)
-
-        return Structure(
-            {sort: members for sort, members in carriers.items() if sort != BOOL},
-            {
-                symbol: frozenset(
-                    elements(symbol.arguments, row)
-                    for row, literal in table.items()
-                    if literal == TRUE_LITERAL or literal in true
-                )
-                for symbol, table in ground.relations.items()
-            },
-            {
-                symbol: {
-                    elements(symbol.arguments, row): value(symbol, choice)
-                    for row, choice in table.items()
-                }
-                for symbol, table in ground.functions.items()
-            },
-        )
+        return self.ground.structure(rigid | state)
 
     def arguments(self, instance: Instance) -> dict[Var, Value]:
         """Return the elements that the parameters of an instance stand for."""

@@ -18,13 +18,15 @@ the values of its free variables.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from copy import copy
 from itertools import combinations, product
 from math import prod
-from typing import TypeAlias, assert_never
+from typing import Self, TypeAlias, assert_never
 
 from accordant.explore.sat import FALSE_LITERAL, TRUE_LITERAL, Circuit, Literal
 from accordant.explore.scope import Scope, carriers, meets, most_faulty, quorum_sets
+from accordant.finite.structure import Structure, Value
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
@@ -141,6 +143,68 @@ class Grounder:
             row: tuple((value, self.circuit.variable()) for value in values)
             for row in self.rows(symbol.arguments)
         }
+
+    def add(self, symbol: Symbol) -> None:
+        """Give a symbol a table of new variables."""
+        if symbol.result == BOOL:
+            self.relations[symbol] = self.new_relation(symbol)
+        else:
+            self.functions[symbol] = self.new_function(symbol)
+
+    def alike(self) -> Self:
+        """Return a grounder for another state in the same circuit, as yet with the same tables."""
+        other = copy(self)
+        other.relations, other.functions = dict(self.relations), dict(self.functions)
+        other._slots, other._values, other._compiled = {}, [], {}
+        return other
+
+    def structure(self, true: Collection[Literal]) -> Structure:
+        """Return the structure in which exactly the given variables are true."""
+        carriers = self.carriers
+        own = frozenset(self.model.symbols)
+
+        def elements(sorts: tuple[Sort, ...], row: PlaceRow) -> tuple[Value, ...]:
+            return tuple(carriers[sort][place] for sort, place in zip(sorts, row, strict=True))
+
+        def value(symbol: Symbol, choice: Place | Choice) -> Value:
+            if isinstance(choice, int):
+                return carriers[symbol.result][choice]
+            return next(carriers[symbol.result][p] for p, literal in choice if literal in true)
+
+        return Structure(
+            {sort: members for sort, members in carriers.items() if sort != BOOL},
+            {
+                symbol: frozenset(
+                    elements(symbol.arguments, row)
+                    for row, literal in table.items()
+                    if literal == TRUE_LITERAL or literal in true
+                )
+                for symbol, table in self.relations.items()
+                if symbol in own
+            },
+            {
+                symbol: {
+                    elements(symbol.arguments, row): value(symbol, choice)
+                    for row, choice in table.items()
+                }
+                for symbol, table in self.functions.items()
+                if symbol in own
+            },
+        )
+
+    def one_value_each(self, symbols: Iterable[Symbol]) -> Iterator[list[Literal]]:
+        """Yield the clauses that give a function one value, and a partial one at most."""
+        for symbol in symbols:
+            if symbol.result != BOOL:
+                yield from self.one_value(self.functions[symbol])
+            elif symbol.unique:
+                groups: dict[PlaceRow, list[Literal]] = {}
+                for row, literal in self.relations[symbol].items():
+                    groups.setdefault(row[: -symbol.unique], []).append(literal)
+                for literals in groups.values():
+                    for index, literal in enumerate(literals):
+                        for other in literals[:index]:
+                            yield [-literal, -other]
 
     @staticmethod
     def one_value(table: dict[PlaceRow, Place | Choice]) -> Iterator[list[Literal]]:

@@ -10,7 +10,7 @@ This module knows nothing of models and terms.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import TypeAlias
 
 from pysat.solvers import Solver as PysatSolver
@@ -111,16 +111,27 @@ class Circuit:
             stack.extend(abs(operand) for operand in operands)
         return clauses
 
-    def below(self, roots: Iterable[Literal]) -> list[tuple[int, tuple[Literal, ...]]]:
-        """Return the gates below `roots` with their operands; each after those it depends on."""
-        found: set[int] = set()
-        stack = [abs(root) for root in roots]
-        while stack:
-            gate = stack.pop()
-            if gate in self._operands and gate not in found:
-                found.add(gate)
-                stack.extend(abs(operand) for operand in self._operands[gate])
-        return [(gate, self._operands[gate]) for gate in sorted(found)]
+    def reasons(
+        self, roots: Iterable[Literal], true: Collection[Literal], among: Collection[int]
+    ) -> frozenset[Literal]:
+        """Return few literals of some variables that make `roots` true, as they are in a model.
+
+        The other variables are taken to stay as they are.
+        """
+        known: dict[Literal, frozenset[Literal]] = {}
+
+        def why(literal: Literal) -> frozenset[Literal]:
+            if literal not in known:
+                operands = self._operands.get(abs(literal))
+                if operands is None:
+                    known[literal] = frozenset([literal] if abs(literal) in among else [])
+                elif literal > 0:
+                    known[literal] = frozenset().union(*map(why, operands))
+                else:
+                    known[literal] = min((why(-x) for x in operands if x not in true), key=len)
+            return known[literal]
+
+        return frozenset().union(*map(why, roots))
 
     def inputs(self, literal: Literal) -> frozenset[Literal]:
         """Return the free variables below `literal`, each signed as it occurs.
@@ -156,18 +167,22 @@ class Solver:
         """Add clauses."""
         self._solver.append_formula(clauses)
 
-    def solve(self, assumptions: Sequence[Literal], deadline: Deadline) -> bool:
+    def solve(
+        self, assumptions: Sequence[Literal], deadline: Deadline, most: int | None = None
+    ) -> bool:
         """Return whether the clauses are satisfiable under `assumptions`.
 
-        Raises `OutOfTime` at the deadline.
+        After `most` conflicts they are taken to be, without a model. Raises `OutOfTime`.
         """
         self._true = None
         answer: bool | None = None
-        conflicts = _CONFLICTS_FIRST
+        conflicts = most or _CONFLICTS_FIRST
         while answer is None:
             deadline.check()
             self._solver.conf_budget(conflicts)
             answer = self._solver.solve_limited(assumptions=list(assumptions))
+            if most is not None:
+                return answer is not False
             conflicts = min(2 * conflicts, _CONFLICTS_PER_CHUNK)
         return answer
 

@@ -1,35 +1,39 @@
 """Lemmas as declarations of the language, the way people write them.
 
-"These are never together" becomes an implication: from what was done or seen to what had to be so
-before. Lemmas that say more of the same are one invariant. Each has a name by what it says, and
-they stand in an order in which one can follow: first what a property leans on, then what that leans
-on.
+Lemmas that say more of the same are one invariant. Each has a name by what it says, and those that
+say most have a line on what they are for.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import chain, count
+from typing import TypeAlias
 
 from accordant.infer.declaration import Declaration
-from accordant.infer.lemma import Lemma, Part
+from accordant.infer.lemma import Lemma
 from accordant.infer.phrase import (
     AND,
     ANY,
-    OR,
     Phrases,
     declared,
     name_variables,
 )
+from accordant.infer.plainly import Implication, plainly
+from accordant.infer.word import asks_for, occurrences
 from accordant.model.system import Model
 from accordant.model.term import (
     Apply,
     Element,
     Equal,
     Not,
+    Quantified,
     Sort,
     Term,
+    Var,
     children,
     negation,
     symbols_of,
@@ -39,42 +43,61 @@ _WIDTH = 100
 
 _FRESH = Element("Fresh", Sort("phase"))
 
+_CARRYING = 4
+"""Of so many invariants one has a comment."""
+
+Uses: TypeAlias = Mapping[Lemma, tuple[Lemma | str, str]]
+"""For a lemma, a claim or its name that leans on it, and the action in which it does."""
+
 
 @dataclass(frozen=True, slots=True)
 class _Said:
-    """`forall variables: causes implies effect`, the causes and effects in words."""
+    """`forall variables: given implies then`, in words."""
 
     head: str
     given: tuple[str, ...]
     then: tuple[str, ...]
     name: str
+    lemmas: tuple[Lemma, ...]
 
 
 def declarations(
-    model: Model, lemmas: Sequence[Lemma], taken: Collection[str] = ()
+    model: Model, lemmas: Sequence[Lemma], taken: Collection[str] = (), uses: Uses | None = None
 ) -> tuple[Declaration, ...]:
     """Return lemmas as invariants, in the same order, with names that are not `taken`.
 
     Raises `Unsayable` if the language has no words for one of them.
     """
     phrases = Phrases(model)
-    said = [_implication(phrases, lemma) for lemma in lemmas]
     merged: dict[tuple[str, tuple[str, ...]], _Said] = {}
-    for one in said:
-        known = merged.get((one.head, one.given)) if one.given else None
-        if known is not None:
-            then = _summed_up(model, tuple(dict.fromkeys((*known.then, *one.then))))
-            one = _Said(one.head, one.given, then, known.name)
-        merged[one.head, one.given or one.then] = one
-    used = set(taken)
-    found = []
+    for lemma in lemmas:
+        one = _implication(phrases, lemma)
+        alone = not one.given or asks_for(lemma.formula, False)  # the prover takes all or nothing
+        key = one.head, (*one.given, "", *one.then) if alone else one.given
+        if key in merged:
+            then = _summed_up(model, tuple(dict.fromkeys((*merged[key].then, *one.then))))
+            one = replace(merged[key], then=then, lemmas=(*merged[key].lemmas, lemma))
+        merged[key] = one
+    named: dict[str, _Said] = {}
     for one in merged.values():
-        name, number = one.name, 2
-        while name in used:
-            name, number = f"{one.name}_{number}", number + 1
-        used.add(name)
-        found.append(Declaration(name, f"invariant {name}:\n{_body(one)}"))
-    return tuple(found)
+        names = chain([one.name], (f"{one.name}_{number}" for number in count(2)))
+        named[next(name for name in names if name not in taken and name not in named)] = one
+    comments = _comments(named, uses or {})
+    return tuple(
+        Declaration(name, f"{comments.get(name, '')}invariant {name}:\n{_body(one)}")
+        for name, one in named.items()
+    )
+
+
+def _comments(named: Mapping[str, _Said], uses: Uses) -> dict[str, str]:
+    """Return what the invariants that say most are for, by their names."""
+    names: dict[Lemma | str, str] = {x: name for name, one in named.items() for x in one.lemmas}
+    longest = sorted(uses, key=lambda lemma: lemma.price, reverse=True)
+    return {
+        names[lemma]: f"# So {action} keeps {names.get(claim, claim)}.\n"
+        for lemma in longest[: len(named) // _CARRYING]
+        for claim, action in [uses[lemma]]
+    }
 
 
 def _summed_up(model: Model, then: tuple[str, ...]) -> tuple[str, ...]:
@@ -107,54 +130,50 @@ def _body(said: _Said) -> str:
 
 def _implication(phrases: Phrases, lemma: Lemma) -> _Said:
     """Say a lemma as an implication."""
-    said = [i for part in lemma.parts for i in part.row]
-    pairs = list(zip(lemma.parts, lemma.literals, strict=True))
-    causes = [pair for pair in pairs if not pair[0].truth]
-    if not causes:
-        causes = [max(pairs, key=lambda pair: _as_conclusion(pair[0]))]
-    effects = [pair for pair in pairs if pair not in causes]
-    left_out = {
-        variable
-        for part, term in effects
-        for number, variable in enumerate(lemma.variables)
-        if part.truth and said.count(number) == 1 and variable in phrases.replaceable(term)
-    }
-    variables = [variable for variable in lemma.variables if variable not in left_out]
+    plain = plainly(lemma)
+    times = Counter(v for term in (*plain.given, *plain.then) for v in occurrences(term))
+    left_out = {v for term in plain.given for v in phrases.replaceable(term) if times[v] == 1}
+    variables = [variable for variable in plain.variables if variable not in left_out]
     names = {**name_variables(variables, ()), **dict.fromkeys(left_out, ANY)}
-    if not effects:  # nothing is given: one of several things holds
-        text = " or ".join(phrases.say(negation(term), names, AND) for _, term in causes)
-        given: tuple[str, ...] = ()
-        then = (text,)
-    else:
-        alone = len(causes) == 1
-        texts = [phrases.say(negation(t), names, OR + 1 if alone else AND) for _, t in causes]
-        given = tuple(phrases.say(term, names, AND) for _, term in effects)
-        then = (texts[0] if alone else f"({' or '.join(texts)})",)
+    given = tuple(phrases.say(term, names, AND) for term in plain.given)
+    then = " or ".join(phrases.say(term, names, AND) for term in plain.then)
     head = f"forall {declared(variables, names)}:" if variables else ""
-    named = [_noun(term) for part, term in (*effects, *causes) if not part.word.rigid]
-    ends = tuple(dict.fromkeys((named[0], named[-1]))) if named else ("order",)
-    return _Said(head, given, then, _name(ends, causes, then[0]))
+    several = given and len(plain.then) > 1
+    return _Said(head, given, (f"({then})" if several else then,), _name(plain), (lemma,))
 
 
-def _name(ends: tuple[str, ...], causes: Sequence[tuple[Part, Term]], then: str) -> str:
-    """Return a name for `causes`, said as `then`, from what it begins and ends with."""
-    compared = re.match(r"[\w ]+ (<=?|>=?) ", then) if len(causes) == 1 else None
-    if len(ends) == 1:
-        owned = re.match(r"\w+\.owner = ", then)
-        return ends[0] + ("_in_order" if compared else "_is_own" if owned else "_is_so")
-    if compared is None:
-        means = any(not part.truth for part, _ in causes)
-        return ("_means_" if means else "_excludes_").join(ends)
-    if causes[0][0].word.rigid:
-        return f"{'_and_'.join(ends)}_in_order"
-    return ("_at_most_" if "<" in compared[1] else "_at_least_").join(ends)
+def _name(plain: Implication) -> str:
+    """Return a name from what is given and what follows."""
+    denied = isinstance(plain.then[0], Not)
+    then = negation(plain.then[0]) if denied else plain.then[0]
+    subjects = [*dict.fromkeys(_noun(term) for term in plain.given if _changes(term))]
+    subject = "_and_".join(subjects[:2]) or _noun(then)
+    match then:
+        case Apply(symbol=less, arguments=(low, high)) if less.name.endswith(".<"):
+            if _changes(low) and _changes(high):
+                sides = (high, low) if denied else (low, high)
+                return ("_at_most_" if denied else "_below_").join(map(_noun, sides))
+            if not _changes(then):
+                return f"{subject}_in_order"
+            verb = (("below", "at_least"), ("above", "at_most"))[_changes(low)][denied]
+        case Equal(right=Apply(symbol=zero)) if zero.name.endswith(".zero"):
+            said = "_".join(dict.fromkeys((subject, _noun(then) if _changes(then) else subject)))
+            return f"{said}_is_{'not_' * denied}zero"
+        case Equal(left=Apply(symbol=owner)) if owner.name.endswith(".owner") and not denied:
+            return f"{subject}_is_own"
+        case Equal(left=Var(sort=sort), right=Var()):
+            if len(subjects) == 1 and not denied:
+                return f"one_{snake(sort.name)}_per_{subject}"
+            return f"{subject}_{'differ_in' if denied else 'agree_on'}_{snake(sort.name)}"
+        case _ if not subjects or subjects == [_noun(then)]:
+            return f"{subject}_is_{'bounded' if denied else 'complete'}"
+        case _:
+            verb = "excludes" if denied else "means"
+    return f"{subjects[0] if subjects else 'all'}_{verb}_{_noun(then)}"
 
 
-def _as_conclusion(part: Part) -> tuple[int, int]:
-    """How well the opposite of a part says what follows: an order or state, not that nothing was
-    sent."""
-    kinds = {"order": 4, "equal": 4, "rigid": 3, "whole": 2, "above": 2, "atom": 1}
-    return kinds[part.word.kind], part.word.cost
+def _changes(term: Term) -> bool:
+    return any(symbol.mutable for symbol in symbols_of(term))
 
 
 def _noun(term: Term) -> str:
@@ -162,6 +181,9 @@ def _noun(term: Term) -> str:
     inner = term.operand if isinstance(term, Not) else term
     if isinstance(inner, Equal) and isinstance(inner.right, Element):
         return "new" if inner.right == _FRESH else snake(inner.right.name)
+    if isinstance(inner, Quantified) and isinstance(inner.body, Quantified):
+        *_, last = children(inner.body.body)  # what holds of all members of a quorum
+        return f"{snake(inner.variables[0].sort.name)}_{_noun(last)}"
     stack: list[Term] = [inner]
     while stack:
         current = stack.pop(0)
@@ -169,7 +191,7 @@ def _noun(term: Term) -> str:
             parts = current.symbol.name.split(".")
             return snake(parts[1] if len(parts) > 1 else parts[0])
         stack += children(current)
-    return snake(next(iter(symbols_of(inner))).name) if symbols_of(inner) else "same"
+    return snake(min((symbol.name for symbol in symbols_of(inner)), default="same")).strip("_")
 
 
 def snake(name: str) -> str:

@@ -1,211 +1,214 @@
-"""What is known of the reachable states, by way of small instances.
+"""What is known of the reachable states, by way of random executions of small instances.
 
-These are all states of an instance, if they can be visited in seconds, or else many of those that
-random executions come to.
-
-Guesses are made against few states and held against many. What the many refute joins the few: so
-the search for an explanation stays quick, and what it has missed once it does not miss again.
-
-A guess that is to be leaned on is looked at once more. Random executions go on from the states that
-come nearest to what it excludes: rare states are near each other.
+A false lemma leads to many others, so much depends on rare states. A guess that is to be leaned on
+is hunted: executions go on from the states that come nearest to what it excludes. States that have
+refuted one are kept, and executions go on from these too, since rare states are near each other.
 """
 
 from __future__ import annotations
 
 import random
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from itertools import product
 from re import finditer
+from typing import TypeVar
 
 from accordant.explore.scope import Scope
 from accordant.finite.structure import Structure
 from accordant.infer.columns import Columns
-from accordant.infer.facts import Table
-from accordant.infer.lemma import Lemma, Part
-from accordant.infer.samples import NoBeginning, Sample, States, beginning, sample_of
-from accordant.infer.variety import explore
-from accordant.infer.words import Word
+from accordant.infer.lemma import Lemma
+from accordant.infer.samples import NoBeginning, States, beginning, sample_of
+from accordant.infer.table import Said, Table, Tables, library
+from accordant.infer.word import Word
 from accordant.model.system import Model
-from accordant.model.term import Term, symbols_of
+from accordant.model.term import Sort, Term, symbols_of
 
-_FEW = 6_000
-"""States of an instance that guesses are made against."""
+_From = TypeVar("_From")
+_To = TypeVar("_To")
 
-_LEARNT = 64
-"""States that join these at a time: their bits fill a word."""
+_STEPS = 40
+"""Steps that are taken for each state that is asked for."""
 
-_MOST = 500_000
-"""States that are looked at where all can be visited: all of them, or so many."""
+_FIRST = 2_000
+"""States of an instance at least that a search begins with: few are enough for a small protocol."""
 
-_STEPS = 60
-"""Steps of a random execution at most."""
+_LEARNT = 32
+"""States that are kept of those that refute a lemma."""
 
 _DENSE = 20
 """Where one in so many states is wanted, some are soon hit upon."""
 
-_NEAR, _ON, _FURTHER = 32, 12, 4_000
-"""From so many states of each kind it goes on, for so many steps, to so many states in all."""
+_NEAR, _WAYS = 64, 16
+"""A hunt begins in so many states of each kind, for so many choices of elements."""
 
-_ANEW = 60_000
-"""States that all lemmas are held against now and then."""
+_ON, _HUNT = 16, 10
+"""It goes on for so many steps, to a state for so many that are known."""
 
 
 @dataclass
-class Pool:
-    """Many states of one instance. `complete`: all that can be reached, or many of these.
-
-    `rare`: states that have refuted what was true of all states known until then.
-    """
+class _Known:
+    """Some states, and what the words say of them."""
 
     states: States
-    sample: Sample
-    evaluator: Columns
-    complete: bool
-    rare: States | None = None
+    table: Table
 
-    def add_rare(self, states: States) -> None:
-        """Remember rare states."""
-        self.rare = states if self.rare is None else self.rare.joined(states)
+
+@dataclass
+class _Pool:
+    """States of one instance. The `rare` ones have refuted what was true of all until then."""
+
+    first: States
+    common: _Known
+    rare: _Known | None = None
+
+    @property
+    def known(self) -> tuple[_Known, ...]:
+        return (self.common,) if self.rare is None else (self.common, self.rare)
 
 
 class Evidence:
     """Reachable states of instances of several sizes."""
 
     def __init__(
-        self, model: Model, words: Sequence[Word], seed: int, *, native: bool = True
+        self,
+        model: Model,
+        words: Sequence[Word],
+        seed: int,
+        *,
+        states: int = 30_000,
+        jobs: int = 1,
+        native: bool = True,
     ) -> None:
-        """`native`: whether to compile instances, if that is possible."""
+        """`states`: of each instance at most. `native`: whether to compile, if that is possible."""
         self.model = model
         self.words = tuple(words)
-        self.tables: list[Table] = []
-        self._pools: list[Pool] = []
+        self.tabulate = Tables(model, self.words)
+        self._numbers = {word: number for number, word in enumerate(words)}
+        self._pools: list[_Pool] = []
+        self._supposed: list[Table] = []
         self._chance = random.Random(seed)
         self._native = native
-        self._visitable = True  # whether that was so of the last instance
-        self.refuted = 0
+        self._states, self._jobs = states, jobs
+        self._limit = max(min(states, _FIRST), states // 8)
         self._anew = 0
 
-    def gather(self, scope: Scope, limit: int) -> None:
-        """Take about `limit` states of an instance, or all if these can be visited in seconds.
+    @property
+    def tables(self) -> list[Table]:
+        """What the words say of all states that are known."""
+        return [*(known.table for pool in self._pools for known in pool.known), *self._supposed]
 
-        There are none where no constants meet the spec's assumptions.
-        """
-        with suppress(NoBeginning):
-            every = self._visited(scope)
-            if every is not None:
-                self._add(every, complete=True)
-            if every is None or every.count == _MOST:
-                first = beginning(self.model, scope, self._seed, self._native)
-                self._add(explore(first, _STEPS, limit, self._seed), complete=False)
+    @property
+    def sizes(self) -> dict[Sort, int]:
+        """How many elements of each sort have been seen together."""
+        every = [pool.common.table.sizes for pool in self._pools]
+        return {d.sort: max((one[d.sort] for one in every), default=1) for d in self.model.sorts}
 
-    def _visited(self, scope: Scope) -> States | None:
-        """Return all states of an instance, if they are few enough.
+    def covers(self, scope: Scope) -> bool:
+        """Whether states are known of an instance that is no smaller."""
+        every = (pool.common.table.sizes for pool in self._pools)
+        counted = [d.sort for d in self.model.sorts if d.kind in ("role", "opaque", "ordered")]
+        return any(all(one[sort] >= scope.size(sort.name) for sort in counted) for one in every)
 
-        Where that was not so of one instance, it is not tried with the next, which is greater.
-        """
-        if not self._visitable:
-            return None
-        first = beginning(self.model, scope, self._seed, self._native, symmetric=True)
-        states = first.all_after(_MOST, far=not self._pools)
-        self._visitable = states is not None
-        return states
+    def gather(self, scopes: Sequence[Scope]) -> None:
+        """Take states of some instances; none where no constants meet the spec's assumptions."""
 
-    def _add(self, states: States, complete: bool) -> None:
-        sample = states.sample()
-        few = sample
-        if sample.count > _FEW:
-            few = states.chosen(self._chance.sample(range(sample.count), _FEW)).sample()
-        self._pools.append(Pool(states, sample, Columns(self.model, sample), complete))
-        self.tables.append(Table.of(self.model, self.words, few))
+        def pool(scope: Scope, seed: int) -> _Pool | None:
+            try:
+                first = beginning(self.model, scope, seed, self._native)
+            except NoBeginning:
+                return None
+            return _Pool(first, self._discover(first, seed))
+
+        self._pools += filter(None, self._beside(pool, scopes))
+
+    def _discover(self, first: States, seed: int) -> _Known:
+        return self._known(first.discover(self._limit * _STEPS, self._limit, seed))
+
+    def _beside(self, work: Callable[[_From, int], _To], items: Sequence[_From]) -> list[_To]:
+        """Do something for each item, with a seed. Threads mostly wait for the compiler, and C."""
+        library()
+        with ThreadPoolExecutor(self._jobs) as threads:
+            return [*threads.map(work, items, [self._seed for _ in items])]
+
+    def suppose(self, state: Structure) -> None:
+        """Take a state for a reachable one."""
+        self._supposed.append(self.tabulate(sample_of(self.model, [state])))
+
+    def forget_supposed(self) -> None:
+        """Know no more than what was reached."""
+        self._supposed.clear()
+
+    def holds(self, formula: Term) -> bool:
+        """Whether a closed formula holds in all states that were reached."""
+        symbols = symbols_of(formula)
+        samples = (known.states.sample(symbols) for pool in self._pools for known in pool.known)
+        return all(Columns(self.model, one).formula(formula)() == one.all for one in samples)
+
+    def allows(self, lemma: Lemma) -> bool:
+        """Whether no state is known that a lemma excludes."""
+        said = self._said(lemma)
+        return not any(table.together(said) for table in self.tables)
+
+    def refuted(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
+        """Return those of some lemmas, once allowed, that exclude a state which has come since."""
+        later = [*(pool.rare.table for pool in self._pools if pool.rare), *self._supposed]
+        return [one for one in lemmas if any(t.together(self._said(one)) for t in later)]
+
+    def hunt(self, lemma: Lemma, effort: int = 1) -> bool:
+        """Look for states that a lemma excludes; return whether some are known from now on."""
+        said = self._said(lemma)
+        nearly = [said[:i] + said[i + 1 :] for i, p in enumerate(lemma.parts) if not p.word.rigid]
+        others = self._pools[:-1]
+        for pool in self._pools[-1:] + self._chance.sample(others, min(len(others), 3)):
+            starts = pool.common.states.chosen([0])
+            for known in pool.known:
+                for rest in nearly:
+                    near = self._some(known.table.together(rest, _WAYS), _NEAR * effort)
+                    starts = starts.joined(known.states.chosen(near))
+            count = effort * pool.common.states.count // _HUNT + 1
+            if self._learn(pool, starts.roam(_ON, 3, count, self._seed), [lemma]):
+                return True
+        return False
+
+    def look_further(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
+        """Look at new states, of each instance in turn; return the lemmas that they refute."""
+        if self._limit < self._states or not self._pools:
+            self._limit = self._states
+            found = self._beside(self._discover, [pool.first for pool in self._pools])
+            for pool, known in zip(self._pools, found, strict=True):
+                pool.common = known
+            return [lemma for lemma in lemmas if not self.allows(lemma)]
+        self._anew += 1
+        pool = self._pools[self._anew % len(self._pools)]
+        count = pool.common.states.count
+        starts = pool.common.states.chosen(self._some(pool.common.table.all, 8 * _NEAR))
+        if pool.rare is not None:
+            starts = starts.joined(pool.rare.states)
+        self._learn(pool, starts.discover(count * _STEPS // 4, count, self._seed), lemmas)
+        return self.refuted(lemmas)
+
+    def _learn(self, pool: _Pool, states: States, lemmas: Sequence[Lemma]) -> bool:
+        """Keep some of the states that refute lemmas; return whether there are any."""
+        words = {part.word for lemma in lemmas for part in lemma.parts}
+        table = self.tabulate(states.sample({s for word in words for s in symbols_of(word.term)}))
+        refuting = (table.together(self._said(lemma), _WAYS) for lemma in lemmas)
+        numbers = {number for column in refuting for number in self._some(column, _LEARNT)}
+        if numbers:
+            found = states.chosen(sorted(numbers))
+            found = found.joined(found.roam(_ON, 3, 4 * _LEARNT, self._seed))
+            pool.rare = self._known(found if pool.rare is None else pool.rare.states.joined(found))
+        return bool(numbers)
+
+    def _known(self, states: States) -> _Known:
+        return _Known(states, self.tabulate(states.sample()))
+
+    def _said(self, lemma: Lemma) -> list[Said]:
+        return [(self._numbers[part.word], part.row, part.truth) for part in lemma.parts]
 
     @property
     def _seed(self) -> int:
         return self._chance.getrandbits(30)
-
-    def holds(self, formula: Term) -> bool:
-        """Whether a closed formula holds in all states that are known."""
-        return all(p.evaluator.formula(formula)() == p.evaluator.full for p in self._pools)
-
-    def allows(self, lemma: Lemma) -> bool:
-        """Whether no state is known that a lemma excludes."""
-        return not any(together(lemma, lemma.parts, p.sample, p.evaluator) for p in self._pools)
-
-    def refute(self, lemma: Lemma) -> Table | None:
-        """Return states that a lemma excludes and that can be reached; None if none is known."""
-        for number, pool in enumerate(self._pools):
-            states = together(lemma, lemma.parts, pool.sample, pool.evaluator)
-            if states:
-                self._pools.insert(0, self._pools.pop(number))
-                return self._table(pool.states.chosen(self._some(states, _LEARNT)))
-        return None
-
-    def refute_further(self, lemma: Lemma) -> Table | None:
-        """Look for such states near those that come nearest, where none is known."""
-        symbols = {symbol for part in lemma.parts for symbol in symbols_of(part.word.term)}
-        for pool in self._pools:
-            if pool.complete:
-                continue
-            starts: list[int] = []
-            for left_out in lemma.parts:
-                if not left_out.word.rigid:
-                    rest = tuple(part for part in lemma.parts if part is not left_out)
-                    near = together(lemma, rest, pool.sample, pool.evaluator)
-                    starts += self._some(near, _NEAR)
-            if not starts:
-                continue
-            states = pool.states.roam(starts, _ON, 1, _FURTHER, self._seed)
-            sample = states.sample(symbols)
-            found = together(lemma, lemma.parts, sample, Columns(self.model, sample))
-            if found:
-                chosen = states.chosen(self._some(found, _LEARNT))
-                pool.add_rare(chosen)
-                return self._table(chosen)
-        return None
-
-    def refute_anew(self, lemmas: Sequence[Lemma]) -> tuple[list[Lemma], list[Table]]:
-        """Return those of the lemmas that states not seen before refute, and some of these states.
-
-        They are of one instance, the next one each time. Where all states are known there are none.
-        Half of the executions begin in rare states: what is false in rarer ones is near these.
-        """
-        pools = [pool for pool in self._pools if not pool.complete]
-        if not pools:
-            return [], []
-        self._anew += 1
-        pool = pools[self._anew % len(pools)]
-        symbols = {
-            s for lemma in lemmas for part in lemma.parts for s in symbols_of(part.word.term)
-        }
-        left, tables = [*lemmas], []
-        for begun in (pool.states, pool.rare):
-            if begun is None:
-                continue
-            states = begun.roam(range(begun.count), _ON, 1, _ANEW // 2, self._seed)
-            sample = states.sample(symbols)
-            evaluator = Columns(self.model, sample)
-            numbers: set[int] = set()
-            for lemma in [*left]:
-                found = together(lemma, lemma.parts, sample, evaluator)
-                if found:
-                    left.remove(lemma)
-                    numbers.update(self._some(found, _LEARNT))
-            if numbers:
-                chosen = states.chosen(sorted(numbers))
-                pool.add_rare(chosen)
-                tables.append(self._table(chosen))
-        return [lemma for lemma in lemmas if lemma not in left], tables
-
-    def suppose(self, state: Structure) -> Table:
-        """Take a state for a reachable one."""
-        self.tables.append(Table.of(self.model, self.words, sample_of(self.model, [state])))
-        return self.tables[-1]
-
-    def _table(self, states: States) -> Table:
-        self.refuted += 1
-        self.tables.append(Table.of(self.model, self.words, states.sample()))
-        return self.tables[-1]
 
     def _some(self, column: int, most: int) -> list[int]:
         """Return the numbers of some of the states in a column."""
@@ -213,41 +216,7 @@ class Evidence:
             found = [place.start() for place in finditer("1", bin(column)[:1:-1])]
             return sorted(self._chance.sample(found, min(len(found), most)))
         chosen: set[int] = set()
+        bits = bin(column)[:1:-1]
         while len(chosen) < most:  # to list all of very many takes longer
-            at = self._chance.randrange(column.bit_length())
-            above = column >> at
-            chosen.add(at + (above & -above).bit_length() - 1)
+            chosen.add(bits.index("1", self._chance.randrange(len(bits))))
         return sorted(chosen)
-
-
-def together(lemma: Lemma, parts: Sequence[Part], sample: Sample, evaluator: Columns) -> int:
-    """Return in which states some parts of a lemma hold, for some places of its variables.
-
-    These are not all such states, but those for the first places for which there are some.
-    """
-    steps = []
-    bound: set[int] = set()
-    rest = list(parts)
-    while rest:  # what binds few new variables comes first
-        part = min(rest, key=lambda p: (len({*p.row} - bound), len(p.row), not p.truth))
-        rest.remove(part)
-        new = sorted({*part.row} - bound)
-        bound.update(new)
-        ranges = [range(sample.sizes[lemma.sorts[variable]]) for variable in new]
-        column = evaluator.relation(part.word.term, part.word.formals)
-        steps.append((part.row, 0 if part.truth else evaluator.full, new, ranges, column))
-    places = [0] * len(lemma.sorts)
-
-    def join(number: int, states: int) -> int:
-        if number == len(steps):
-            return states
-        row, flip, new, ranges, column = steps[number]
-        for chosen in product(*ranges):
-            for variable, place in zip(new, chosen, strict=True):
-                places[variable] = place
-            found = states & (flip ^ column(tuple([places[variable] for variable in row])))
-            if found and (found := join(number + 1, found)):
-                return found
-        return 0
-
-    return join(0, evaluator.full)

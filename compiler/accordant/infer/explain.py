@@ -8,27 +8,28 @@ explain.c does it. Where there is no C compiler it is done here, more slowly.
 from __future__ import annotations
 
 import ctypes
-import math
 import random
 from abc import ABC, abstractmethod
 from array import array
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import cache
-from itertools import product
+from typing import Final
 
-from accordant.infer.facts import COMPARES, Facts, Table, idle
+from accordant.infer.facts import Facts, idle
+from accordant.infer.table import CompiledTable, PlainTable, Table, library, packed
 
-_ELEMENT = 3
+NEVER: Final = 128
+"""What a fact costs that is in no explanation; the same number as in explain.c."""
+
+_ELEMENT = 2
 """What it costs to speak of one more element."""
 
-_EFFORT = 1_000_000
-"""Steps that the search for a hitting set may take."""
+_EFFORT = 20_000_000
+"""Facts that the search for a hitting set may try."""
 
-_TOO_MANY = 2
-"""What explain.c answers where it has not gone through all that there is."""
-
-_NOTHING = 1 << 30
+ANY_COST: Final = 1 << 30
+_LITERALS, _TOO_MANY = 12, 2
+"""As in explain.c."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,292 +41,166 @@ class Explanation:
 
 
 class Finder(ABC):
-    """Finds explanations in the facts of one instance, held against some tables.
+    """Finds explanations in the facts of one instance.
 
     `gave_up`: whether there may be one for the last question that would take too long to find.
     """
 
     gave_up = False
-    patience = 1
-    """How many times the usual effort to make."""
 
-    def __init__(self, facts: Facts) -> None:
+    def __init__(self, facts: Facts, seed: int) -> None:
         self.facts = facts
+        self._chance = random.Random(seed)
 
-    def explanations(
-        self,
-        truth: bytes,
-        cost: Sequence[int],
-        more: int = 4,
-        slack: int = 8,
-        without: Collection[int] = (),
-    ) -> list[Explanation]:
-        """Return the cheapest explanation, and up to `more` others that share no fact with it.
+    @abstractmethod
+    def ask(self, truth: bytes, cost: array[int]) -> None:
+        """Begin with another state: of each fact whether it holds there, and what it costs."""
 
-        `truth` has a byte for each fact: 1 if it holds in the state. `cost`: of each fact. Others
-        cost `slack` more at most. The list is empty if there is no explanation. Facts that are
-        `without` are in none.
+    @abstractmethod
+    def ban(self, fact: int) -> None:
+        """Explain this state without a fact from now on."""
+
+    @abstractmethod
+    def next(
+        self, tables: Sequence[Table], most: int = ANY_COST, patience: float = 1
+    ) -> Explanation | None:
+        """Return the cheapest explanation below `most` that none of the tables refutes.
+
+        `patience`: how many times the usual effort to make.
         """
-        found: list[Explanation] = []
-        banned = bytearray(len(truth))
-        for fact in without:
-            banned[fact] = 1
-        self.gave_up = False
-        self.ask(truth, cost)
-        most = _NOTHING
-        for _ in range(1 + more):
-            best = self.next(banned, most)
-            if best is None:
-                break
-            found.append(best)
-            most = min(most, best.price + slack)
-            for fact in best.facts:
-                if not self.facts.rigid[fact]:
-                    banned[fact] = 1
-        return found
-
-    @abstractmethod
-    def learn(self, table: Table) -> None:
-        """Look at one more sample from now on."""
-
-    @abstractmethod
-    def ask(self, truth: bytes, cost: Sequence[int]) -> None:
-        """Begin with another state."""
-
-    @abstractmethod
-    def next(self, banned: bytearray, most: int) -> Explanation | None:
-        """Return the cheapest explanation below `most` without the banned facts."""
 
 
-def finder(facts: Facts, tables: Sequence[Table], seed: int) -> Finder:
+def finder(facts: Facts, seed: int) -> Finder:
     """Return a finder: the compiled one if there is a C compiler."""
-    library = _library()
-    if library is None:
-        return _PlainFinder(facts, tables, seed)
-    return _CompiledFinder(facts, tables, seed, library)
-
-
-@cache
-def _library() -> ctypes.CDLL | None:
-    from accordant.native.build import load_beside
-
-    library = load_beside(__package__, "explain.c")
-    if library is None:
-        return None
-    pointer, whole, long = ctypes.c_void_p, ctypes.c_int, ctypes.c_long
-    word = ctypes.c_uint64
-    types: dict[str, tuple[object, ...]] = {
-        "open_finder": (pointer, whole, whole, *[pointer] * 4, word, word),
-        "add_sample": (None, pointer, pointer, long, long, *[pointer] * 3),
-        "close_finder": (None, pointer),
-        "explain": (whole, *[pointer] * 6, *[whole] * 3, long, *[pointer] * 2),
-    }
-    for name, (result, *arguments) in types.items():
-        function = getattr(library, name)
-        function.restype, function.argtypes = result, arguments
-    return library
+    compiled = library()
+    return _PlainFinder(facts, seed) if compiled is None else _CompiledFinder(facts, seed, compiled)
 
 
 class _CompiledFinder(Finder):
     """Finds explanations with explain.c."""
 
-    def __init__(
-        self, facts: Facts, tables: Sequence[Table], seed: int, library: ctypes.CDLL
-    ) -> None:
-        super().__init__(facts)
-        self._library = library
-        self._kept: list[object] = []
-        self._finder = library.open_finder(
-            len(facts.facts),
-            len(facts.elements),
-            self._numbers(facts.word),
-            self._numbers(facts.rows),
-            self._numbers(facts.arity),
-            self._bytes(facts.rigid),
-            sum(1 << element for element in facts.dense),
-            seed,
+    def __init__(self, facts: Facts, seed: int, compiled: ctypes.CDLL) -> None:
+        super().__init__(facts, seed)
+        self._library = compiled
+        self._finder: int | None = None
+        self._parts = b"".join([packed(word, row, True) for word, row in facts.facts])
+        ordered = {word.formals[0].sort for word in facts.words if word.kind == "order"}
+        sorts = [sort for sort, _ in facts.elements]
+        alike = (
+            sum((s == t and s not in ordered) << i for i, t in enumerate(sorts)) for s in sorts
         )
-        for table in tables:
-            self.learn(table)
+        self._alike = array("Q", alike).tobytes()
+        self._changes = bytes(not word.rigid for word in facts.words)
+        self._pins = bytes(
+            sum(1 << place for place in places)
+            for word in facts.words
+            for places in (word.pins(False), word.pins(True), word.ties)
+        )
 
     def __del__(self) -> None:
-        self._library.close_finder(self._finder)
+        self._close()
 
-    def learn(self, table: Table) -> None:
-        count = table.sample.count
-        size = -(-count // 64) * 8
-        columns = b"".join(column.to_bytes(size, "little") for column in table.columns)
-        sizes = array("i", (table.sample.sizes[sort] for sort, _ in self.facts.elements))
-        self._library.add_sample(
-            self._finder,
-            self._bytes(columns),
-            len(table.columns),
-            count,
-            self._numbers(table.base),
-            self._numbers(table.strides),
-            self._numbers(sizes),
+    def _close(self) -> None:
+        opened, self._finder = self._finder, None
+        if opened is not None:
+            self._library.close_finder(opened)
+
+    def ask(self, truth: bytes, cost: array[int]) -> None:
+        self._close()
+        self._finder = self._library.open_finder(
+            len(truth),
+            self._parts,
+            truth,
+            cost.tobytes(),
+            self._changes,
+            self._pins,
+            self._alike,
+            len(self.facts.elements),
+            self._chance.getrandbits(64),
         )
 
-    def _numbers(self, numbers: array[int] | array[float]) -> int:
-        """Return where an array lies, and keep it there."""
-        self._kept.append(numbers)
-        return numbers.buffer_info()[0]
+    def ban(self, fact: int) -> None:
+        self._library.ban(self._finder, fact)
 
-    def _bytes(self, data: bytes) -> int | None:
-        self._kept.append(data)
-        return ctypes.cast(ctypes.c_char_p(data), ctypes.c_void_p).value
-
-    def ask(self, truth: bytes, cost: Sequence[int]) -> None:
-        least = min(cost)
-        self._question = [
-            self._bytes(truth),
-            self._numbers(array("i", cost)),
-            self._numbers(array("f", (math.exp((least - price) / 6) for price in cost))),
-            self._numbers(array("i", sorted(range(len(cost)), key=cost.__getitem__))),
-        ]
-        self._asked = self._kept[-4:]
-        del self._kept[-4:]
-        self._fresh = True
-
-    def next(self, banned: bytearray, most: int) -> Explanation | None:
-        found, numbers = (ctypes.c_int * 8)(), (ctypes.c_int * 3)()
-        answer = self._library.explain(
-            self._finder,
-            *self._question,
-            ctypes.addressof((ctypes.c_uint8 * len(banned)).from_buffer(banned)),
-            int(self._fresh),
-            _ELEMENT,
-            most,
-            self.patience * _EFFORT,
-            ctypes.addressof(found),
-            ctypes.addressof(numbers),
-        )
-        self._fresh = False
-        self.gave_up |= answer == _TOO_MANY
-        if answer != 0:
-            return None
-        return Explanation(tuple(sorted(found[: numbers[0]])), numbers[1])
+    def next(
+        self, tables: Sequence[Table], most: int = ANY_COST, patience: float = 1
+    ) -> Explanation | None:
+        opened = [table.address for table in tables if isinstance(table, CompiledTable)]
+        given, guess = (ctypes.c_void_p * len(opened))(*opened), (ctypes.c_int * (2 + _LITERALS))()
+        effort = int(patience * _EFFORT)
+        answer = self._library.explain(self._finder, given, len(given), most, effort, guess)
+        self.gave_up = answer == _TOO_MANY
+        count, price, *found = guess
+        return Explanation(tuple(sorted(found[:count])), price) if count else None
 
 
 class _PlainFinder(Finder):
     """Finds explanations without C."""
 
-    def __init__(self, facts: Facts, tables: Sequence[Table], seed: int) -> None:
-        super().__init__(facts)
-        self.tables = list(tables)
-        self._chance = random.Random(seed)
-
-    def learn(self, table: Table) -> None:
-        self.tables.append(table)
-
-    def ask(self, truth: bytes, cost: Sequence[int]) -> None:
-        self._truth, self._cost = truth, cost
-        changing = [i for i in range(len(truth)) if not self.facts.rigid[i]]
-        self._rows = [changing]
-
-    def next(self, banned: bytearray, most: int) -> Explanation | None:
-        from pysat.examples.hitman import Hitman
-
-        open_rows = [[fact for fact in row if not banned[fact]] for row in self._rows]
-        if not all(open_rows):
-            return None
-        weights = {fact: price + _ELEMENT for fact, price in enumerate(self._cost)}
-        with Hitman(bootstrap_with=open_rows, weights=weights, htype="sorted") as hitting:
-            while True:
-                guess = hitting.get()
-                if guess is None:
-                    return None
-                price = sum(weights[fact] for fact in guess)
-                if price >= most:
-                    return None
-                lonely = self._idle(guess)
-                if lonely is not None:
-                    hitting.block(guess)
-                    longer = self._with_one_about(lonely, guess, banned, most - price)
-                    if longer is not None:
-                        return longer
-                    continue
-                row = self._refuted(guess)
-                if row is None:
-                    return Explanation(tuple(sorted(guess)), price)
-                self._rows.append(row)
-                left = [fact for fact in row if not banned[fact]]
-                if not left:
-                    return None
-                hitting.hit(left)
-
-    def _with_one_about(
-        self, element: int, guess: Sequence[int], banned: bytearray, most: int
-    ) -> Explanation | None:
-        """Return an explanation with one more fact, one about an element, if it costs less."""
-        about = [n for n, fact in enumerate(self.facts.facts) if element in fact.row]
-        for fact in sorted(about, key=self._cost.__getitem__):
-            longer = [*guess, fact]
-            if (
-                banned[fact]
-                or self._cost[fact] + _ELEMENT >= most
-                or self._idle(longer) is not None
-            ):
-                continue
-            if self._refuted(longer) is None:
-                price = sum(self._cost[other] + _ELEMENT for other in longer)
-                return Explanation(tuple(sorted(longer)), price)
-        return None
-
-    def _idle(self, guess: Sequence[int]) -> int | None:
+    def ask(self, truth: bytes, cost: array[int]) -> None:
         facts = self.facts
-        said = ((facts.rigid[fact] == COMPARES, facts.facts[fact].row) for fact in guess)
-        return idle(said, facts.dense)
+        self._truth = truth
+        self._cost = {fact: price + _ELEMENT for fact, price in enumerate(cost) if price < NEVER}
+        self._rows = [[i for i in self._cost if not facts.words[facts.facts[i].word].rigid]]
 
-    def _refuted(self, guess: Sequence[int]) -> list[int] | None:
-        """Return what differs in a state in which all facts of a guess hold; None if none does."""
-        order = sorted(guess, key=lambda fact: (bool(self.facts.rigid[fact]), fact))
-        for table in self.tables:
-            places: dict[int, int] = {}
-            states = self._join(table, order, places, (1 << table.sample.count) - 1)
-            if states:
-                return self._nearest(table, places, states)
+    def ban(self, fact: int) -> None:
+        self._cost.pop(fact, None)
+
+    def next(
+        self, tables: Sequence[Table], most: int = ANY_COST, patience: float = 1
+    ) -> Explanation | None:
+        from pysat.examples.rc2 import RC2
+        from pysat.formula import WCNF
+
+        wishes = WCNF()  # a fact is the variable with the next number
+        for fact, price in self._cost.items():
+            wishes.append([-fact - 1], weight=price)
+        clauses = [[fact + 1 for fact in row if fact in self._cost] for row in self._rows]
+        self.gave_up = False
+        with RC2(wishes) as solver:
+            for _ in range(int(patience * _EFFORT) // (200 * len(self._cost) + 1) + 1):
+                for clause in clauses:
+                    solver.add_clause(clause)
+                model = solver.compute() if all(clauses) else None
+                if model is None or solver.cost >= most:
+                    return None
+                guess = [x - 1 for x in model if x - 1 in self._cost]
+                objection = self._objection(tables, guess)
+                if objection is None:
+                    return Explanation(tuple(guess), solver.cost)
+                clauses = [objection]
+        self.gave_up = True
         return None
 
-    def _join(self, table: Table, rest: list[int], places: dict[int, int], states: int) -> int:
-        """Choose places such that all facts hold in some state; return in which."""
-        if not rest:
-            return states
-        fact = self.facts.facts[rest[0]]
-        new = [e for e in dict.fromkeys(fact.row) if e not in places]
-        sizes = [table.sample.sizes[self.facts.elements[e][0]] for e in new]
-        rows = list(product(*map(range, sizes)))
-        self._chance.shuffle(rows)
-        for row in rows:
-            places.update(zip(new, row, strict=True))
-            found = states & self._held(table, rest[0], places)
-            if found and (found := self._join(table, rest[1:], places, found)):
-                return found
-        for element in new:
-            places.pop(element, None)
-        return 0
+    def _objection(self, tables: Sequence[Table], guess: Sequence[int]) -> list[int] | None:
+        """Return a clause that every explanation meets and a guess does not; None if it is one."""
+        facts = self.facts
+        said = [(*facts.facts[n], bool(self._truth[n])) for n in guess]
+        lonely = idle(((facts.words[word], row, truth) for word, row, truth in said))
+        if lonely is not None:
+            about = [n for n in self._cost if lonely in facts.facts[n].row]
+            return [-n - 1 if n in guess else n + 1 for n in about]
+        for table in tables:
+            assert isinstance(table, PlainTable)
+            for places, states in table.matches(said):
+                rows = (self._nearest(table, places, states) for _ in range(4))
+                self._rows.append(min(rows, key=len))
+                return [fact + 1 for fact in self._rows[-1]]
+        return None
 
-    def _held(self, table: Table, number: int, places: dict[int, int]) -> int:
-        """Return in which states a fact is as it is in the state to be explained."""
-        fact = self.facts.facts[number]
-        column = table.column(fact.word, [places[element] for element in fact.row])
-        return column if self._truth[number] else ((1 << table.sample.count) - 1) ^ column
-
-    def _nearest(self, table: Table, places: dict[int, int], states: int) -> list[int]:
-        """Return what differs in a state that differs in little."""
-        rows = []
-        for _ in range(4):
-            given = dict(places)
-            for element, (sort, _) in enumerate(self.facts.elements):
-                if element not in given:
-                    given[element] = self._chance.randrange(table.sample.sizes[sort])
-            state = self._any(states)
-            held = (self._held(table, number, given) for number in range(len(self._truth)))
-            rows.append([number for number, column in enumerate(held) if not column & state])
-        return min(rows, key=len)
-
-    def _any(self, states: int) -> int:
-        """Return one of the bits that are set."""
-        at = self._chance.randrange(states.bit_length())
-        above = states >> at
-        return (above & -above) << at
+    def _nearest(self, table: PlainTable, places: dict[int, int], states: int) -> list[int]:
+        """Return what differs in one of some states that differs in little."""
+        given = [
+            places.get(element, self._chance.randrange(table.sizes[sort]))
+            for element, (sort, _) in enumerate(self.facts.elements)
+        ]
+        differing = []
+        for number in sorted(self._cost, key=self._cost.__getitem__):
+            word, row = self.facts.facts[number]
+            column = table.column(word, [given[element] for element in row])
+            fewer = states & (column if self._truth[number] else ~column)
+            if fewer:
+                states = fewer
+            else:
+                differing.append(number)
+        return differing

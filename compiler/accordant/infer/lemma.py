@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from functools import cached_property
 from itertools import combinations
 
+from msgspec import Struct
+
+from accordant.explore.ground import conjuncts
 from accordant.infer.facts import Facts, idle
-from accordant.infer.words import Word
+from accordant.infer.word import Word, asks_for, in_turn
+from accordant.model.forms import numbered, rename
 from accordant.model.term import (
+    Not,
+    Quantified,
     Sort,
     Term,
     Var,
@@ -21,8 +27,7 @@ _PLACES = 5
 """Of so many places of a variable at most, several are given to another one at once."""
 
 
-@dataclass(frozen=True, slots=True)
-class Part:
+class Part(Struct, frozen=True):
     """That a word holds, or does not, of some variables, given by their numbers."""
 
     word: Word
@@ -30,8 +35,7 @@ class Part:
     truth: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Lemma:
+class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
     """For all values of variables of these sorts the parts do not all hold."""
 
     sorts: tuple[Sort, ...]
@@ -43,7 +47,7 @@ class Lemma:
 
         With them come the facts that they need to mean something.
         """
-        held = {given: True for n in numbers for given in facts.given[n]}
+        held = {given: True for n in numbers for given in facts.given.get(n, ())}
         held.update((n, bool(truth[n])) for n in numbers)
         chosen = [(facts.facts[n], holds) for n, holds in held.items()]
         chosen.sort(key=lambda pair: (pair[0].word, not pair[1], pair[0].row))
@@ -56,6 +60,24 @@ class Lemma:
                 for fact, held in chosen
             ),
         )
+
+    @staticmethod
+    def saying(formula: Term) -> Lemma:
+        """Return a closed formula as a lemma, in words of its own."""
+        variables: list[Var] = []
+        parts: list[Part] = []
+        waiting = [negation(rename(formula, numbered("v"), {}))]
+        while waiting:
+            for term in conjuncts(waiting.pop()):
+                inner, truth = (term.operand, False) if isinstance(term, Not) else (term, True)
+                if isinstance(inner, Quantified) and (inner.kind == "exists") == truth:
+                    variables += inner.variables
+                    waiting.append(inner.body if truth else negation(inner.body))
+                    continue
+                row, said = in_turn(variables, inner)
+                formals = tuple(Var(f"x{i}", variable.sort) for i, variable in enumerate(row))
+                parts.append(Part(Word(formals, said, 0), tuple(map(variables.index, row)), truth))
+        return Lemma.numbered([variable.sort for variable in variables], parts)
 
     @staticmethod
     def numbered(sorts: Sequence[Sort], parts: Sequence[Part]) -> Lemma:
@@ -103,10 +125,22 @@ class Lemma:
         ]
         return Lemma.numbered((*self.sorts, self.sorts[variable]), parts)
 
-    def has_idle(self, dense: Collection[Sort]) -> bool:
+    def has_idle(self) -> bool:
         """Whether a variable comes in that explains nothing; see `facts.idle`."""
-        said = ((part.word.compares, part.row) for part in self.parts)
-        return idle(said, [i for i, sort in enumerate(self.sorts) if sort in dense]) is not None
+        said = ((part.word, part.row, part.truth) for part in self.parts)
+        return idle(said) is not None
+
+    @cached_property
+    def existential(self) -> bool:
+        """Whether it says that something exists."""
+        return any(asks_for(part.word.term, part.truth) for part in self.parts)
+
+    @cached_property
+    def price(self) -> int:
+        """What it costs to say it."""
+        return sum(p.word.cost + p.word.denied * (not p.truth) for p in self.parts) + len(
+            self.sorts
+        )
 
     @property
     def variables(self) -> tuple[Var, ...]:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from accordant.infer.lemma import Lemma, Part
-from accordant.infer.words import Word, in_turn
+from accordant.infer.word import Word, in_turn
 from accordant.model.forms import instantiate
 from accordant.model.system import Model
 from accordant.model.term import (

@@ -7,7 +7,8 @@ there are none, and such a formula is no good for a lemma that people are to rea
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TypeAlias, assert_never
 
 from accordant.model.layout import (
@@ -81,6 +82,7 @@ class Phrases:
             for signature in signatures:
                 for history in signature.histories:
                     self._histories[history.symbol] = kind, signature, history
+        self._singles = {d.sort.name for d in model.sorts if d.the is not None}
         self._phases: dict[Sort, set[str]] = {}
         for action in model.actions:
             match action.trigger:
@@ -116,8 +118,9 @@ class Phrases:
         if declaration.the is not None:
             self._values[declaration.the] = lambda row: name
         if declaration.member is not None:
+            element = declaration.element or Leaf(declaration.member.arguments[0])
             self._atoms[declaration.member] = lambda row, yes: (
-                f"{_tuple(row[:-1])} {'in' if yes else 'not in'} {row[-1]}"
+                f"{_flat(element, row[:-1])} {'in' if yes else 'not in'} {row[-1]}"
             )
 
     def _variable(self, variable: VariableLayout, owned: bool) -> None:
@@ -167,6 +170,9 @@ class Phrases:
 
     def _formula(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
         """Return the text of a formula, or of its opposite."""
+        recorded = self._records(term, names)
+        if recorded is not None:
+            return (recorded, COMPARISON) if yes else (f"not {recorded}", NOT)
         match term:
             case Truth(value=value):
                 return ("true" if value == yes else "false"), VALUE
@@ -262,6 +268,36 @@ class Phrases:
         text = self._atoms[atom.symbol]([self._value(a, given) for a in atom.arguments], True)
         return f"{text.rsplit(' = some ', 1)[0]} {'!=' if yes else '='} none"
 
+    def _records(self, term: Term, names: Names) -> str | None:
+        """Return `sent M(a, _)` for a formula that says so of each relation which may have that."""
+        rows: dict[History, list[str]] = {}
+        cases = term.operands if isinstance(term, Or) else (term,)
+        for case in cases:
+            some = case if isinstance(case, Quantified) and case.kind == "exists" else None
+            atom, bound = (case, ()) if some is None else (some.body, some.variables)
+            if not isinstance(atom, Apply) or atom.symbol not in self._histories:
+                return None
+            kind, signature, history = self._histories[atom.symbol]
+            hidden = [a for a in atom.arguments if not free_variables(a).isdisjoint(bound)]
+            if len(hidden) != len(bound) or {*hidden} != {*bound}:
+                return None
+            values = (ANY if a in bound else self._value(a, names) for a in atom.arguments)
+            rows[history] = list(_places(signature, history, values))
+        vague = {ANY, _some(ANY), "none", *(h.sender.name for h in rows)}
+        said = [{*texts} for texts in zip(*rows.values(), strict=False)]
+        if any(len(texts) > 1 and not texts <= vague for texts in said):
+            return None
+        row = [texts.pop() if len(texts) == 1 else ANY for texts in said]
+        if len(rows) < len(cases) or {*rows} != {*_meant(signature, history, row)}:
+            return None
+        if any(text != ANY and re.search(rf"\b{ANY}\b", text) for text in row):
+            return None
+        sender, receiver, *fields = row
+        plain = {ANY} if self._has_several_channels(signature) else {ANY, *self._singles}
+        text = f"{kind} {signature.name}" + (f"({', '.join(fields)})" if fields else "")
+        text += f" {'from' if kind == 'sent' else 'at'} {sender}" * (sender not in plain)
+        return text + f" to {receiver}" * (receiver not in plain)
+
     def _record(
         self, atom: Apply, names: Names, bound: frozenset[Var], yes: bool
     ) -> tuple[str, int]:
@@ -346,15 +382,39 @@ class Phrases:
         return frozenset(found) & free_variables(term)
 
 
+def _places(signature: SignatureLayout, history: History, values: Iterator[str]) -> Iterator[str]:
+    """Yield the sender, the receiver and the fields of a record, given its columns."""
+    yield next(values)
+    yield ANY if history.receiver is None else next(values)
+    present = iter(history.present)
+    for field in signature.fields:
+        if field.optional and not next(present):
+            yield "none"
+            continue
+        columns = [next(values) for _ in leaves(field.shape)]
+        text = ANY if {*columns} == {ANY} else _flat(field.shape, columns)
+        yield _some(text) if field.optional else text
+
+
+def _meant(signature: SignatureLayout, like: History, row: Sequence[str]) -> Iterator[History]:
+    """Yield the relations that a record may be in: `like` one, wherever the `row` is not `ANY`."""
+    options = (
+        text for field, text in zip(signature.fields, row[2:], strict=False) if field.optional
+    )
+    said = [place for place, text in enumerate((*row[:2], *options)) if text != ANY]
+
+    def form(history: History) -> list[object]:
+        whole = (history.sender, history.receiver or history.broadcast_to, *history.present)
+        return [whole[place] for place in said]
+
+    return (history for history in signature.histories if form(history) == form(like))
+
+
 def _field(place: Callable[[Sequence[str]], str], name: str) -> Callable[[Sequence[str]], str]:
     return lambda row: f"{place(row)}.{name}"
 
 
 # --- values of several columns ------------------------------------------------------------------
-
-
-def _tuple(values: Sequence[str]) -> str:
-    return values[0] if len(values) == 1 else f"({', '.join(values)})"
 
 
 def _flat(shape: Flat, values: Sequence[str]) -> str:

@@ -12,12 +12,9 @@ import sys
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
-from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from accordant_runtime.processes import Aside, pipe_for_answers
 
-from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.infer.find import Found, Options, find
 from accordant.model.system import Model
@@ -87,9 +84,6 @@ def find_with_rivals(
 ) -> Found:
     """Do what `find` does, where it takes long with so many `others` beside it, or three."""
     with ExitStack() as stack:
-        if options.cache is None:  # a process that is ended leaves its files behind
-            folder = stack.enter_context(TemporaryDirectory(prefix="accordant-"))
-            options = replace(options, cache=Cache(Path(folder)))
         rivals, last = _Rivals(model, options, min(others, _MOST), stack), ""
 
         def told(text: str) -> None:

@@ -1,8 +1,8 @@
 """Reachable states of small instances, as bit columns: what a guess is held against first.
 
 A column is a whole number with a bit for each state, so a formula is evaluated in all of them at
-once. The states are all that the native exploration comes to, or from its random executions. Where
-there is no C compiler, they are from those of the evaluator, which is far slower.
+once. The states are from random executions of the compiled instance. Where there is no C compiler,
+they are from those of the evaluator, which is far slower.
 
 What a spec leaves open (the constants of roles, who owns an ordered value, which nodes are faulty)
 is drawn anew for every beginning. Else what is true of the one meaning that a sample happens to
@@ -20,39 +20,33 @@ from typing import TYPE_CHECKING, Self, TypeAlias, Union
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline
 from accordant.explore.assumed import assumed_constants
 from accordant.explore.constants import fitting
-from accordant.explore.instance import small_sets
 from accordant.explore.scope import Scope, carriers, most_faulty
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.rigid import all_sets, constants, rigid_structure
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure, machine
+from accordant.infer.free_quorums import freed, of_nodes
+from accordant.infer.sets import making
+from accordant.model.layout import Flat, leaves
 from accordant.model.system import Action, Crashed, Model, Update
 from accordant.model.term import BOOL, FALSE, Apply, Sort, Symbol, Var
 
 if TYPE_CHECKING:
-    from accordant.native.engine import Engine, Found
+    from accordant.native.roam import Roamer
 
-_SETS = 64
+_SETS = 8
 """Sets of one type at most that messages may carry in a sample."""
+
+_SLOWER = 200
+"""How many times fewer steps the evaluator takes than a compiled instance."""
+
+_ROOM = 1 << 27
+"""Bytes of states that are asked for at a time."""
 
 _FITTING = 5.0
 """Seconds for which constants are looked for of which the assumptions hold."""
-
-_VISITED = 10_000_000
-"""States of an instance at most that are all visited."""
-
-_WIDE = 64
-"""Words that a state has at most for that: so many states are kept in memory."""
-
-_VISIT_SECONDS = 20.0
-"""Seconds that this may take."""
-
-_MANY, _GROWTH, _SLICE = 1_000_000, 1.6, 0.02
-"""After so many states no level may have so many times the states of the one before. A visit is
-looked at so often, in seconds."""
 
 _BEGINNINGS = 128
 """Initial states that executions begin in, where the spec leaves something open."""
@@ -70,7 +64,8 @@ class NoBeginning(Exception):
 class Sample:
     """Reachable states of one instance.
 
-    `sizes`: of every carrier. `cells`: the column of every symbol at every row of places.
+    `sizes`: of every carrier. `cells`: the column of every symbol at every row of places, symbol
+    after symbol, with the rows in their order.
     """
 
     sizes: Mapping[Sort, int]
@@ -93,19 +88,15 @@ class States(ABC):
         """Return what holds in them, of some of the symbols, or of all."""
 
     @abstractmethod
-    def roam(self, numbers: Sequence[int], steps: int, every: int, count: int, seed: int) -> Self:
-        """Return states of random executions that begin in some of these, given by number.
+    def roam(self, steps: int, every: int, count: int, seed: int) -> Self:
+        """Return states of random executions that begin in these.
 
         They have up to `steps` steps; one of `every` states is kept, about `count` in all.
         """
 
     @abstractmethod
-    def all_after(self, most: int, far: bool) -> Self | None:
-        """Return all states that can be reached from these, if they can be visited in seconds.
-
-        If there are more than `most`, they are so many of them. `far`: whether to go on where there
-        are many.
-        """
+    def discover(self, steps: int, most: int, seed: int) -> Self:
+        """Return these states and up to `most` of many kinds after them, from so many `steps`."""
 
     @abstractmethod
     def chosen(self, numbers: Sequence[int]) -> Self:
@@ -116,22 +107,32 @@ class States(ABC):
         """Return these states and others of the same instance."""
 
 
-def beginning(
-    model: Model, scope: Scope, seed: int, native: bool = True, *, symmetric: bool = False
-) -> States:
+def beginning(model: Model, scope: Scope, seed: int, native: bool = True) -> States:
     """Return initial states of an instance. `native`: whether to compile it, if possible.
 
-    `symmetric`: whether states that differ in no more than names are one to a visit, which makes
-    random executions slower. Raises `NoBeginning`.
+    Raises `NoBeginning`.
     """
-    first = list(_beginnings(model, scope, random.Random(seed)))
+    chance = random.Random(seed)
+    free = [quorum.member for quorum in of_nodes(model) if scope.free_quorums]
+    count = _BEGINNINGS if free or _open(model) else 1
+    rigid = _rigid(model, Scope(scope.sizes, scope.parameters), count, chance)
+    first = [
+        initial_structure(model, one)
+        for one in (freed(model, scope, rigid, chance) if free else rigid)
+    ]
     if not first:
         raise NoBeginning(scope.describe(model))
+    lacking = [
+        d.sort
+        for d in model.sorts
+        if d.element is not None and not all_sets(d.element, first[0].carriers, limit=_SETS)
+    ]
+    model = replace(model, actions=(*model.actions, *making(model, lacking)))
     if native:
         from accordant.native.build import NoCompiler
 
         try:
-            return _compiled(model, first, symmetric)
+            return _compiled(_varied(model, (*_open(model), *free)), first)
         except NoCompiler:
             pass
     return _Evaluated(model, first)
@@ -151,8 +152,8 @@ def _open(model: Model) -> tuple[Symbol, ...]:
     return (*owners, *constants(model))
 
 
-def _beginnings(model: Model, scope: Scope, chance: random.Random) -> Iterator[Structure]:
-    """Yield initial states, each with other meanings of what is open.
+def _rigid(model: Model, scope: Scope, count: int, chance: random.Random) -> Iterator[Structure]:
+    """Yield up to `count` meanings of what no step changes.
 
     What is assumed of constants holds of all of them, and what steps assume of most: in the others
     hardly any step is possible.
@@ -161,7 +162,7 @@ def _beginnings(model: Model, scope: Scope, chance: random.Random) -> Iterator[S
     for declaration in model.sorts:
         if declaration.element is not None:
             every = all_sets(declaration.element, known, limit=_SETS)
-            known[declaration.sort] = every or small_sets(declaration.element, known)[:_SETS]
+            known[declaration.sort] = every or _some_sets(declaration.element, known, chance)
     given = {d.sort: known[d.sort] for d in model.sorts if d.kind not in ("enum", "quorum")}
     fits = fitting(model, dict(scope.sizes), dict(scope.parameters), _FITTING)
     assumed = [axiom.formula for axiom in model.axioms if axiom.origin == "assumption"]
@@ -169,7 +170,7 @@ def _beginnings(model: Model, scope: Scope, chance: random.Random) -> Iterator[S
     allowed = assumed_constants(model, known, parameters) if assumed else iter(())
     possible = list(islice(allowed, _BEGINNINGS))
     faulty = {byzantine.faulty for byzantine in model.byzantine}
-    for number in range(_BEGINNINGS if _open(model) else 1):
+    for number in range(count):
         drawn = {s: _meaning(model, scope, s, known, chance) for s in constants(model)}
         if possible:
             meanings = chance.choice(possible)
@@ -190,7 +191,18 @@ def _beginnings(model: Model, scope: Scope, chance: random.Random) -> Iterator[S
             constants=drawn,
         )
         if all(evaluate(formula, rigid, {}) for formula in assumed):
-            yield initial_structure(model, rigid)
+            yield rigid
+
+
+def _some_sets(
+    element: Flat, known: Mapping[Sort, Sequence[Value]], chance: random.Random
+) -> tuple[Value, ...]:
+    """Return the empty set and some others, of a type that has more."""
+    rows = list(product(*(known[sort] for sort in leaves(element))))
+    found: dict[Value, None] = {frozenset(): None}
+    while len(found) < _SETS:
+        found[frozenset(chance.sample(rows, chance.randint(1, len(rows))))] = None
+    return tuple(found)
 
 
 def _meaning(
@@ -255,21 +267,16 @@ def _sample(
 # --- with a compiler ----------------------------------------------------------------------------
 
 
-def _compiled(model: Model, first: Sequence[Structure], symmetric: bool) -> States:
+def _compiled(model: Model, first: Sequence[Structure]) -> States:
     """Compile an instance. Raises `NoCompiler`."""
-    from accordant.native.engine import Engine, Limits
-    from accordant.native.source import write
-    from accordant.native.symmetry import symmetric_sorts
+    from accordant.native.roam import Roamer
 
-    varied = _varied(model)
-    alike = symmetric_sorts(varied, first[0]) if symmetric else ()
-    program = write(varied, first[0], claims=(), rivals=False, symmetric=alike)
-    engine = Engine(program, Limits(threads=1, memory=1 << 24))
-    return _Packed(model, engine, engine.states([program.layout.pack(state) for state in first]))
+    roamer = Roamer(model, first[0])
+    return _Packed(roamer, roamer.pack(first))
 
 
-def _varied(model: Model) -> Model:
-    """Return the model with what is open as part of its states: steps that never come change it."""
+def _varied(model: Model, drawn: Sequence[Symbol]) -> Model:
+    """Return the model with what is drawn as part of its states: steps never taken change it."""
     node = Var("node", next(d.sort for d in model.sorts if d.kind == "role"))
     never = tuple(
         Action(
@@ -285,7 +292,7 @@ def _varied(model: Model) -> Model:
             updates=(Update(symbol, formals, Apply(symbol, formals)),),
             assertions=(),
         )
-        for symbol in _open(model)
+        for symbol in drawn
         for formals in [tuple(Var(f"x{i}", sort) for i, sort in enumerate(symbol.arguments))]
     )
     return replace(
@@ -298,75 +305,64 @@ def _varied(model: Model) -> Model:
     )
 
 
-def _comes_to_its_end(engine: Engine) -> bool:
-    """Visit all states; give up where each level has far more of them than the one before."""
-    from accordant.native.engine import Stop
-
-    level, deadline = engine.progress, Deadline(_VISIT_SECONDS)
-    while (stop := engine.run(_SLICE)) is Stop.TIME and deadline.remaining > 0:
-        now = engine.progress
-        if now.depth > level.depth:
-            grows = (now.level / max(1, level.level)) ** (1 / (now.depth - level.depth))
-            if now.states > _MANY and grows > _GROWTH:
-                return False
-            level = now
-    return stop is Stop.DONE
-
-
 class _Packed(States):
     """States as the compiled instance has them."""
 
-    def __init__(self, model: Model, engine: Engine, found: Found) -> None:
-        self._model, self._engine, self._found = model, engine, found
-        self.count = found.count
+    def __init__(self, roamer: Roamer, states: bytes) -> None:
+        self._roamer, self._states = roamer, states
+        self.count = len(states) // roamer.size
 
-    def roam(self, numbers: Sequence[int], steps: int, every: int, count: int, seed: int) -> Self:
-        starts = [self._found.bits(number) for number in numbers]
-        found = self._engine.roam(seed, starts, steps, every, count)
-        return type(self)(self._model, self._engine, found)
+    def roam(self, steps: int, every: int, count: int, seed: int) -> Self:
+        count = min(count, _ROOM // self._roamer.size)
+        found = self._roamer.roam(seed, self._states, steps, every, count)
+        return type(self)(self._roamer, found or self._states)
 
-    def all_after(self, most: int, far: bool) -> Self | None:
-        from accordant.native.engine import Engine, Limits
-
-        if self._engine.program.layout.words > _WIDE:
-            return None
-        # With one thread they are the same ones each time.
-        limits = Limits(threads=1, kept=True, states=_VISITED if far else most)
-        with Engine(self._engine.program, limits) as engine:
-            engine.begin_in([self._found.bits(number) for number in range(self.count)])
-            if not _comes_to_its_end(engine):
-                return None
-            return type(self)(self._model, self._engine, engine.kept(most))
+    def discover(self, steps: int, most: int, seed: int) -> Self:
+        most = min(most, _ROOM // self._roamer.size)
+        return type(self)(self._roamer, self._roamer.discover(seed, self._states, steps, most))
 
     def chosen(self, numbers: Sequence[int]) -> Self:
-        bits = [self._found.bits(number) for number in numbers]
-        return type(self)(self._model, self._engine, self._engine.states(bits))
+        size = self._roamer.size
+        states = [self._states[number * size : (number + 1) * size] for number in numbers]
+        return type(self)(self._roamer, b"".join(states))
 
     def joined(self, others: Self) -> Self:
-        return type(self)(self._model, self._engine, self._found.joined(others._found))
+        return type(self)(self._roamer, self._states + others._states)
 
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
-        layout = self._engine.program.layout
-        wanted = self._model.symbols if symbols is None else symbols
-        columns = {s: dict(self._columns(s)) for s in wanted if s in layout.cells}
-        return _sample(layout.start, self.count, wanted, columns)
+        layout = self._roamer.layout
+        wanted = layout.model.symbols if symbols is None else symbols
+        fixed = _sample(layout.start, self.count, [s for s in wanted if s not in layout.cells], {})
+        cells = dict(fixed.cells)
+        for symbol in wanted:
+            if symbol in layout.cells:
+                cells.update(self._columns(symbol))
+        return Sample(fixed.sizes, self.count, cells)
 
-    def _columns(self, symbol: Symbol) -> Iterator[tuple[tuple[Row, Value], int]]:
-        """Yield in which states a symbol has which value at which row."""
-        layout = self._engine.program.layout
-        cells = layout.cells[symbol]
-        found = self._found.columns(cells.start, cells.width * cells.count)
-        every = (1 << self.count) - 1
-        for row in layout.rows(symbol):
-            bit = cells.bit(layout.row_places(symbol, row)) - cells.start
-            if symbol.result == BOOL:
-                yield (row, True), found[bit]
-                continue
-            for place, value in enumerate(carrier(layout.start, symbol.result)):
-                column = every
-                for i in range(cells.width):
-                    column &= found[bit + i] if place >> i & 1 else every ^ found[bit + i]
-                yield (row, value), column
+    def _columns(self, symbol: Symbol) -> Iterator[tuple[tuple[Symbol, Places], Column]]:
+        """Yield the column of a symbol at each row."""
+        layout = self._roamer.layout
+        cells, values = layout.cells[symbol], layout.size(symbol.result)
+        found = self._roamer.columns(self._states, cells.start, cells.width * cells.count)
+        bits = [0]
+        for size, stride in zip(cells.sizes, cells.strides, strict=True):
+            bits = [bit + place * stride * cells.width for bit in bits for place in range(size)]
+        keys = [(symbol, row) for row in product(*map(range, cells.sizes))]
+        columns: Iterator[Column]
+        if symbol.result == BOOL:
+            columns = (found[bit] for bit in bits)
+        elif cells.spread:
+            columns = (found[bit : bit + values] for bit in bits)
+        else:
+            columns = (self._decoded(found[bit : bit + cells.width])[:values] for bit in bits)
+        return zip(keys, columns, strict=True)
+
+    def _decoded(self, digits: Sequence[int]) -> list[int]:
+        """Return the column of each number, for those of its binary digits."""
+        found = [(1 << self.count) - 1]
+        for digit in digits:
+            found = [column & ~digit for column in found] + [column & digit for column in found]
+        return found
 
 
 # --- without one --------------------------------------------------------------------------------
@@ -379,11 +375,11 @@ class _Evaluated(States):
         self._model, self._states = model, states
         self.count = len(states)
 
-    def roam(self, numbers: Sequence[int], steps: int, every: int, count: int, seed: int) -> Self:
+    def roam(self, steps: int, every: int, count: int, seed: int) -> Self:
         chance = random.Random(seed)
         found: list[Structure] = []
         for _ in range(count):
-            state = self._states[chance.choice(numbers)]
+            state = chance.choice(self._states)
             next_ = chance.randrange(every)
             for step in range(chance.randint(1, steps)):
                 after = self._step(state, chance)
@@ -392,10 +388,10 @@ class _Evaluated(States):
                 state = after
                 if step % every == next_:
                     found.append(state)
-        return type(self)(self._model, found or [self._states[numbers[0]]])
+        return type(self)(self._model, found or self._states)
 
-    def all_after(self, most: int, far: bool) -> Self | None:
-        return None  # it would take minutes
+    def discover(self, steps: int, most: int, seed: int) -> Self:
+        return self.joined(self.roam(60, 1, min(most, steps // _SLOWER), seed))
 
     def chosen(self, numbers: Sequence[int]) -> Self:
         return type(self)(self._model, [self._states[number] for number in numbers])

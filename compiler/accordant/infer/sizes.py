@@ -3,17 +3,17 @@
 Lemmas are found in one small instance. Its nodes come in threes where there are quorums, so that
 two of these can meet in one node; ordered values leave room for one below, one between and one
 above, besides zero. States are sampled there and in greater ones, so that what is true for want of
-a third value or a fifth node is seen to be false; and in one with a node less of each role, where
+a third value or a fourth node is seen to be false; and in one with a node less of each role, where
 a quorum may be everyone.
 
 The spec's parameters are such that there are many faults and many quorums that are as small as can
-be: where a quorum is everyone, or any node, much is true by accident. States are sampled with other
-parameters as well.
+be.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
+from functools import partial
 from math import prod
 
 from accordant.explore.scope import (
@@ -30,85 +30,99 @@ from accordant.model.system import Model, SortDeclaration
 from accordant.model.term import Sort
 
 _LARGEST = 5
-"""Elements of a sort at most."""
+"""Nodes of a role at most."""
 
 _LONGEST = 6
-"""Values of an ordered sort at most. A step may need so many that all differ."""
+"""Values of an ordered sort in a sample. A step may need so many that all differ."""
 
-_ROWS = 3
-"""With so many values of the parameters states are sampled."""
+_FAR = 9
+"""Values of a counter in a sample that is there for it."""
+
+_QUORUMS = 3
+"""Quorums of each kind where only the facts are known of them."""
 
 
 def first(model: Model) -> Scope | None:
     """Return the instance to begin with; None if the spec allows no such numbers."""
-    scope = _scope(model, lambda declaration: _size(model, declaration))
-    if scope is None or _tells_quorums_apart(model, scope):
-        return scope
-    greater = grown(model, scope, {quorum.of.name for quorum in model.quorums})
-    return greater if greater is not None and _tells_quorums_apart(model, greater) else scope
+    return _scope(model, lambda declaration: _size(model, declaration))
 
 
-def _tells_quorums_apart(model: Model, scope: Scope) -> bool:
-    """Whether no two kinds of quorums are the same sets, for some parameters.
-
-    Else what is true of one kind would be said of the other, which may be far weaker.
-    """
-    return any(
-        len({quorum_sets(quorum, one) for quorum in model.quorums}) == len(model.quorums)
-        for one in alike(model, scope)
-    )
+def as_proofs_see(model: Model, scope: Scope) -> Scope:
+    """Return an instance in which of quorums only the facts are known, and counters have gaps."""
+    quorums = ((quorum.sort.name, _QUORUMS) for quorum in model.quorums)
+    return Scope((*scope.sizes, *quorums), scope.parameters, free_quorums=True)
 
 
-def samples(model: Model, scope: Scope, *, grown: bool = False) -> list[Scope]:
-    """Return the instances of which to take samples, the one of the search first.
-
-    `grown`: whether there were some of smaller instances, so that one more is enough.
-    """
+def samples(model: Model, scope: Scope) -> list[Scope]:
+    """Return the instances of which to take samples."""
     sizes = dict(scope.sizes)
-    voters = {quorum.of.name for quorum in model.quorums}
 
     def more_nodes(declaration: SortDeclaration) -> int:
-        name = declaration.sort.name
-        if name in voters:
-            return max(sizes[name], _LARGEST)
-        return sizes[name] + (declaration.kind in ("role", "opaque"))
+        return sizes[declaration.sort.name] + 1
 
     def more_values(declaration: SortDeclaration) -> int:
-        name = declaration.sort.name
-        return sizes[name] + (2 if declaration.kind == "ordered" else name not in voters)
+        size = sizes[declaration.sort.name]
+        if declaration.kind == "ordered":
+            return max(_LONGEST, size + 1)
+        return size + (declaration.kind == "role" and not model.quorums)
 
     def fewer_nodes(declaration: SortDeclaration) -> int:
-        name = declaration.sort.name
-        return max(1, sizes[name] - (declaration.kind == "role"))
+        return max(
+            1, sizes[declaration.sort.name] + {"role": -1, "ordered": 1}.get(declaration.kind, 0)
+        )
 
-    others = [more_values] if grown else [more_nodes, more_values, fewer_nodes]
-    found = [scope, *(other for size in others if (other := _scope(model, size)) is not None)]
-    if grown:
-        return found
-    rows = sorted(alike(model, scope), key=lambda row: _count(model, row), reverse=True)
-    return list(dict.fromkeys((*found, *rows[:_ROWS])))
-
-
-def _count(model: Model, scope: Scope) -> int:
-    """Return how many ways there are to choose a quorum of each kind."""
-    return prod(len(quorum_sets(quorum, scope)) for quorum in model.quorums)
+    others = (_scope(model, size) for size in (more_nodes, more_values, fewer_nodes))
+    found = dict.fromkeys(
+        (Scope(scope.sizes[: len(sized_sorts(model))], scope.parameters), *others)
+    )
+    return [as_proofs_see(model, s) if scope.free_quorums else s for s in found if s is not None]
 
 
-def grown(model: Model, scope: Scope, sorts: Collection[str]) -> Scope | None:
-    """Return the next greater instance: with one more element of some sorts, up to a limit."""
-    sizes = dict(scope.sizes)
+def long_runs(model: Model, scope: Scope) -> list[Scope]:
+    """Return an instance for each counter in which it comes far: a primary is one a second time."""
+
+    def size(long: SortDeclaration, declaration: SortDeclaration) -> int:
+        known = scope.size(declaration.sort.name)
+        return (
+            _FAR
+            if declaration == long
+            else known + 2 * (declaration.kind == "role" and known > 2 and not model.quorums)
+        )
+
+    found = (_scope(model, partial(size, d)) for d in model.sorts if d.next is not None)
+    return [as_proofs_see(model, one) for one in found if one is not None and scope.free_quorums]
+
+
+def greater(model: Model, scope: Scope) -> Iterator[Scope]:
+    """Yield instances with one more element of a sort, then with one more of each."""
+    most = {"role": _LARGEST, "opaque": 3, "set": 3, "ordered": _LONGEST}
+    room = [
+        (name, size)
+        for name, size in scope.sizes
+        if 1 < size < most.get(model.sort(name).kind, 0) and scope.free_quorums
+    ]
+    every = scope
+    for name, size in sorted(room, key=lambda pair: pair[1] - 2 * bool(model.sort(pair[0]).less)):
+        yield scope.resized(name, size + 1)
+        every = every.resized(name, size + 1) if model.sort(name).kind != "opaque" else every
+    if every != scope:
+        yield every
+
+
+def around(model: Model, scope: Scope) -> Scope | None:
+    """Return an instance to sample for a search in another one.
+
+    It is larger, since on the way to a state values are used up that are in it no more.
+    """
 
     def size(declaration: SortDeclaration) -> int:
-        name = declaration.sort.name
-        most = _LONGEST if declaration.kind == "ordered" else _LARGEST
-        return min(sizes[name] + (name in sorts), max(most, sizes[name]))
+        known = scope.size(declaration.sort.name)
+        if declaration.next is not None:
+            return max(known, min(_FAR, 2 * known - 3))
+        return known + (declaration.kind in ("role", "ordered"))
 
-    return _scope(model, size)
-
-
-def alike(model: Model, scope: Scope) -> list[Scope]:
-    """Return the instances of the same sizes, with all that the parameters may be."""
-    return _rows(model, scope.sizes)
+    found = _scope(model, size)
+    return None if found is None else as_proofs_see(model, found)
 
 
 def _size(model: Model, declaration: SortDeclaration) -> int:

@@ -1,72 +1,39 @@
 """Steps that break a claim, from a state that satisfies all others: what is wrong with a guess.
 
-One step of a small instance is grounded once (see `explore.expansion`), and a SAT solver looks for
-it. Claims are switched on by a variable each, so that one solver answers for every set of them, and
-says which of them it needed.
+One step of a small instance is grounded once (see `transition`), and a SAT solver looks for it.
+Claims are switched on by a variable each, so that one solver answers for every set of them, and
+says which of them it needed. The elements of which a claim is false after the step are the solver's
+choice, like the parameters of the step: its *witnesses*.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, field
-from itertools import combinations
+import random
+from collections.abc import Callable, Iterable, Sequence
+from itertools import chain, combinations, product
+from operator import itemgetter
 from typing import TypeAlias
 
-from accordant.deadline import Deadline, OutOfTime
-from accordant.explore.expansion import Expansion, Instance
-from accordant.explore.sat import FALSE_LITERAL, TRUE_LITERAL, Clause, Literal
+from accordant.deadline import Deadline
+from accordant.explore.ground import Grounder
+from accordant.explore.sat import FALSE_LITERAL, TRUE_LITERAL, Clause, Literal, Solver
 from accordant.explore.scope import Scope
-from accordant.explore.unrolling import Unrolling
-from accordant.infer.lemma import Lemma
-from accordant.model.system import Assertion, Model, Property
-from accordant.model.term import Quantified, Sort, Term, Var
+from accordant.finite.structure import Structure
+from accordant.infer.breaks import Break, Claim
+from accordant.infer.lemma import Lemma, Part
+from accordant.infer.transition import Transition, counted
+from accordant.infer.word import Word
+from accordant.model.system import Action, Assertion, Model, Property
+from accordant.model.term import BOOL, Sort, symbols_of
 
 Row: TypeAlias = tuple[int, ...]
-Clauses: TypeAlias = dict[tuple[Literal, ...], Row]
-"""What has to hold, each of a row of elements, given by their places."""
-
-_SOON = 0.5
-"""Seconds that it may take to show that a claim does not need another."""
 
 
-@dataclass(eq=False, slots=True)
-class Claim:
-    """What is to hold in every reachable state: a property, an assertion or a lemma.
+_OTHERS = 6
+"""States that show what follows from the core of a step."""
 
-    `on` switches it on, `broken` asks for a step that breaks it, by one of `cases`: clauses that do
-    not hold after the step, or of an assertion before it. `needs`: the claims that its proof leans
-    on, once it is `inductive` relative to them; `leans`: those that it leans on in partial states.
-    """
-
-    name: str
-    source: Property | Assertion | Lemma
-    on: Literal
-    broken: Literal
-    cases: tuple[tuple[Literal, Clause], ...]
-    inductive: bool = False
-    needs: tuple[Claim, ...] = ()
-    leans: tuple[Claim, ...] = ()
-
-    @property
-    def formula(self) -> Term:
-        """The claim as a formula; that of an assertion is over its action's parameters."""
-        return self.source.formula
-
-
-@dataclass(frozen=True)
-class Break:
-    """A step that breaks a claim.
-
-    `state`: the literals of the state before it; `core`: those that it takes for the claim to
-    break; `after`: the variables that are true in the state after it, and the rigid ones.
-    `unnamed`: elements of which a proof for all sizes does not know (see `Partial`).
-    """
-
-    state: frozenset[Literal] = field(repr=False)
-    core: frozenset[Literal] = field(repr=False)
-    after: frozenset[Literal] = field(repr=False)
-    instance: Instance
-    unnamed: frozenset[tuple[Sort, int]] = frozenset()
+_SOON = 3_000
+"""Conflicts that it may take to show that a claim does not need another."""
 
 
 class Steps:
@@ -74,256 +41,262 @@ class Steps:
 
     def __init__(self, model: Model, scope: Scope, deadline: Deadline) -> None:
         """Ground a step. Raises `OutOfTime` if the instance is too large."""
-        self.model = model
-        self.expansion = Expansion(model, scope, deadline)
-        self.sizes = {sort: len(c) for sort, c in self.expansion.ground.carriers.items()}
-        self.deadline = deadline
-        self._asked = Unrolling(self.expansion, from_initial=False)
-        self._asked.grow()
-        active = [self.now(literal) for literal in self.expansion.active.values()]
-        self._asked.solver.add([[-one, -other] for one, other in combinations(active, 2)])
-        self._lifted = Unrolling(self.expansion, from_initial=False)
-        self._lifted.grow()
-        self._atoms: dict[tuple[int, tuple[int, ...]], Literal] = {}
-        # Of a sort whose elements have no order: how many of them are not like the others. The
-        # least value belongs to the first node.
-        owners = {d.owner.result for d in model.sorts if d.owner is not None}
-        self._named = {
-            d.sort: int(d.sort in owners) for d in model.sorts if d.kind in ("role", "opaque")
-        }
-        self._quorums = [(quorum.of, quorum.sort) for quorum in model.quorums]
-        self._prefer_the_beginning()
+        self.model, self.deadline = model, deadline
+        self.transition = Transition(model, scope, deadline)
+        self.ground, self._circuit = self.transition.before, self.transition.circuit
+        self.sizes = {sort: len(elements) for sort, elements in self.ground.carriers.items()}
+        self._solver = Solver()
+        self._chance = random.Random(0)
+        self._defined: set[int] = set()
+        self._add([[TRUE_LITERAL], *self.transition.clauses])
+        self._on: dict[Claim, Literal] = {}
+        self._broken: dict[Claim, list[Literal]] = {}
+        self._words: dict[tuple[Word, Grounder], dict[Row, Literal]] = {}
+        self._parts: dict[tuple[Word, Row], tuple[Literal, Literal]] = {}
+        self._cases: dict[Literal, list[tuple[Row, Literal]]] = {}
+        self._witnesses: dict[tuple[Sort, int], list[Literal]] = {}
+        self._asked: list[Literal] = []
+        members = {quorum.member for quorum in model.quorums}
+        self._rows = [
+            literal
+            for symbol in model.symbols
+            if symbol.result == BOOL and symbol not in members
+            for literal in self.ground.relations[symbol].values()
+            if literal in self.transition.state
+        ]
+        self._solver.prefer([-literal for literal in self._rows])
 
-    def _prefer_the_beginning(self) -> None:
-        """Let the solver choose states like the initial one, with little in them that is beside
-        the point."""
-        first = {abs(c[0]): c[0] for c in self.expansion.initial if len(c) == 1}
-        self._asked.solver.prefer([self.now(literal) for literal in first.values()])
+    def _add(self, clauses: Sequence[Clause]) -> None:
+        self._define(chain.from_iterable(clauses))
+        self._solver.add(clauses)
 
-    def now(self, literal: Literal) -> Literal:
-        """Return the solver's literal for one of the state before the step."""
-        return self._asked.literal(0, literal)
-
-    def _next(self, literal: Literal) -> Literal:
-        return self._asked.literal(1, literal)
-
-    def fresh(self) -> Literal:
-        """Return a new variable of the solver."""
-        return self._asked.fresh()
-
-    def held(self, literal: Literal) -> bool:
-        """Whether one of the solver's literals is true in the step that was found last."""
-        return literal in self._asked.solver.model
-
-    def add(self, clauses: Iterable[Clause]) -> None:
-        """Add clauses over the solver's literals."""
-        self._asked.solver.add(clauses)
+    def _define(self, literals: Iterable[Literal]) -> None:
+        self._solver.add(self._circuit.definitions(literals, self._defined))
 
     # --- claims -----------------------------------------------------------------------------
 
-    def property(self, source: Property) -> Claim:
-        """Make a claim of a property."""
-        return self.claim(source.name, source, *self.clauses(source.formula))
+    def forget(self, claim: Claim) -> None:
+        """Let the solver do away with the clauses of a claim."""
+        if claim in self._on:
+            self._solver.add([[-self._on.pop(claim)]])
 
-    def clauses(self, formula: Term) -> tuple[tuple[Sort, ...], Clauses]:
-        """Return of elements of which sorts a formula says something, and what of each row."""
-        variables, body = prenex(formula)
-        sorts = tuple(variable.sort for variable in variables)
-        ground = self.expansion.ground
-        holds = ground.formula(body)
-        clauses: Clauses = {}
-        for row in ground.rows(sorts):
-            for variable, place in zip(variables, row, strict=True):
-                ground.bind(variable, place)
-            literal = holds()
-            if literal != TRUE_LITERAL:
-                self._put(clauses, (literal,), sorts, row)
-        return sorts, clauses
+    def _as_lemma(self, claim: Property | Lemma) -> Lemma:
+        return claim if isinstance(claim, Lemma) else Lemma.saying(claim.formula)
 
-    def lemma(self, name: str, source: Lemma) -> Claim:
-        """Make a claim of a lemma: a clause for each row of elements."""
-        ground = self.expansion.ground
-        clauses: Clauses = {}
-        parts = [(part, ground.formula(part.word.term)) for part in source.parts]
-        for row in ground.rows(source.sorts):
-            clause: set[Literal] = set()
-            for part, formula in parts:
-                key = id(part.word), tuple([row[i] for i in part.row])
-                literal = self._atoms.get(key)
-                if literal is None:
-                    for formal, place in zip(part.word.formals, key[1], strict=True):
-                        ground.bind(formal, place)
-                    literal = self._atoms[key] = formula()
-                denied = -literal if part.truth else literal
-                if denied == TRUE_LITERAL:
-                    break
-                if denied != FALSE_LITERAL:
-                    clause.add(denied)
+    def _switch(self, claim: Claim) -> Literal:
+        """Return the variable which says that a claim holds before the step."""
+        on = self._on.get(claim)
+        if on is None:
+            self.deadline.check()
+            on = self._on[claim] = self._circuit.variable()
+            if isinstance(claim, Assertion):
+                self._add([[-on, -self._fails(claim)]])
             else:
-                if not any(-literal in clause for literal in clause):
-                    self._put(clauses, tuple(sorted(clause)), source.sorts, row)
-        return self.claim(name, source, source.sorts, clauses)
+                self._solver.add([-on, *clause] for clause in self._clauses(claim))
+        return on
 
-    def _put(
-        self, clauses: Clauses, clause: tuple[Literal, ...], sorts: Sequence[Sort], row: Row
-    ) -> None:
-        if clause not in clauses or self._is_first(sorts, row):
-            clauses[clause] = row
+    def _clauses(self, claim: Property | Lemma) -> Iterable[Iterable[Literal]]:
+        lemma = self._as_lemma(claim)
+        return self._never([self._factor(part) for part in lemma.parts])
 
-    def _is_first(self, sorts: Sequence[Sort], row: Row) -> bool:
-        """Whether a row is the first of those that differ from it in the names of elements alone.
+    def _factor(self, part: Part) -> tuple[Row, dict[Row, Literal]]:
+        """Return the variables of a part, and its literal for those places where it can hold."""
+        variables = tuple(dict.fromkeys(part.row))
+        sign, table = 1 if part.truth else -1, self._word(part.word, self.ground)
+        if variables != part.row:
+            first = _picker([part.row.index(variable) for variable in variables])
+            again = _picker([part.row.index(variable) for variable in part.row])
+            table = {first(row): x for row, x in table.items() if again(row) == row}
+        return variables, {row: sign * x for row, x in table.items() if sign * x != FALSE_LITERAL}
 
-        What is true of one such row after every step is true of all: the steps of an instance, and
-        the claims, are the same whatever its elements are called.
+    def _never(self, factors: list[tuple[Row, dict[Row, Literal]]]) -> Iterable[Iterable[Literal]]:
+        """Return clauses which say that some factors do not all hold, for any places."""
+        bound: list[int] = []
+        rows: list[tuple[Row, Row]] = [((), ())]
+        while factors:
+            factors.sort(key=lambda f: (len({*f[0]} - {*bound}), len(f[1])), reverse=True)
+            variables, table = factors.pop()
+            old = _picker([k for k, v in enumerate(variables) if v in bound])
+            new = _picker([k for k, v in enumerate(variables) if v not in bound])
+            known = _picker([bound.index(v) for v in old(variables)])
+            bound += new(variables)
+            index: dict[Row, list[tuple[Row, Row]]] = {}
+            for row, x in table.items():
+                index.setdefault(old(row), []).append((new(row), (-x,) * (x != TRUE_LITERAL)))
+            rows = [
+                (places + more, clause + literal)
+                for places, clause in rows
+                for more, literal in index.get(known(places), ())
+            ]
+        return {frozenset(clause) for _, clause in rows}
+
+    def _word(self, word: Word, ground: Grounder) -> dict[Row, Literal]:
+        """Return the literal of a word at each row, before the step or after it."""
+        table = self._words.get((word, ground))
+        if table is None:
+            holds, table = ground.formula(word.term), {}
+            for row in ground.rows([formal.sort for formal in word.formals]):
+                for formal, place in zip(word.formals, row, strict=True):
+                    ground.bind(formal, place)
+                table[row] = holds()
+            self._define(table.values())
+            self._words[word, ground] = table
+        return table
+
+    def _fails(self, claim: Assertion) -> Literal:
+        circuit, transition = self._circuit, self.transition
+        return circuit.disjunction(
+            circuit.conjunction((transition.taken[a.name], -transition.holds(a, one.formula)))
+            for a in self.model.actions
+            for one in a.assertions
+            if one.name == claim.name
+        )
+
+    def _breaks(self, claim: Claim) -> list[Literal]:
+        """Return literals which say together that the step breaks a claim."""
+        if claim not in self._broken:
+            if isinstance(claim, Assertion):
+                self._broken[claim] = [self._fails(claim)]
+                self._define(self._broken[claim])
+            else:
+                self._broken[claim] = self._witnessed(self._as_lemma(claim))
+        return self._broken[claim]
+
+    def _witnessed(self, lemma: Lemma) -> list[Literal]:
+        """Return literals which say that a lemma is false of the witnesses after the step alone.
+
+        That it is true of them before follows from its clauses, but only place by place.
         """
-        next_ = dict(self._named)
-        for members, quorum in self._quorums:
-            if quorum in sorts:
-                next_.pop(members, None)
-        for sort, place in zip(sorts, row, strict=True):
-            known = next_.get(sort)
-            if known is None:
-                continue
-            if place > known:
-                return False
-            next_[sort] = max(known, place + 1)
-        return True
+        numbers = list(counted(lemma.sorts))
+        before, after = [], []
+        for part in lemma.parts:
+            then, now = self._part(part.word, tuple(numbers[i] for i in part.row))
+            before.append(then if part.truth else -then)
+            after.append(now if part.truth else -now)
+        held = self._circuit.variable()
+        self._solver.add([[-held, *(-literal for literal in before)]])
+        return [held, *after]
 
-    def assertion(self, source: Assertion) -> Claim:
-        """Make a claim of an assertion: it holds wherever its handler gets to it."""
-        on, broken = self._asked.fresh(), self._asked.fresh()
-        cases: list[tuple[Literal, Clause]] = []
-        made: list[Clause] = []
-        for instance in self.expansion.instances:
-            if source.name in instance.assertions:
-                case, fire = self._asked.fresh(), self.now(instance.fire)
-                holds = self.now(instance.assertions[source.name])
-                made += [[-on, -fire, holds], [-case, fire], [-case, -holds]]
-                cases.append((case, [instance.assertions[source.name]]))
-        made.append([-broken, *(case for case, _ in cases)])
-        self._asked.solver.add(made)
-        return Claim(source.name, source, on, broken, tuple(cases))
+    def _part(self, word: Word, numbers: Row) -> tuple[Literal, Literal]:
+        """Return whether a word holds of some witnesses before the step, and after it."""
+        if (word, numbers) not in self._parts:
+            symbols, taken = symbols_of(word.term), self.transition.taken
+            changing = [taken[a.name] for a in self.model.actions if a.changed & symbols]
+            then = now = self._of_witnesses(word, numbers, self.ground)
+            if changing:
+                now = self._of_witnesses(word, numbers, self.transition.after)
+                self._solver.add([[-then, now, *changing], [then, -now, *changing]])
+            self._parts[word, numbers] = then, now
+        return self._parts[word, numbers]
 
-    def claim(
-        self, name: str, source: Property | Lemma, sorts: Sequence[Sort], clauses: Clauses
-    ) -> Claim:
-        """Make a claim of clauses that all hold, each of a row of elements of some `sorts`.
+    def _of_witnesses(self, word: Word, numbers: Row, ground: Grounder) -> Literal:
+        holds, table = self._circuit.variable(), self._word(word, ground)
+        witnesses = [*map(self._witness, (formal.sort for formal in word.formals), numbers)]
+        rows = product(*(range(len(one)) for one in witnesses))
+        others = product(*([-x for x in one] for one in witnesses))
+        cases = self._cases[holds] = [
+            (other, table[row]) for other, row in zip(others, rows, strict=True)
+        ]
+        self._solver.add([*other, -holds, literal] for other, literal in cases)
+        self._solver.add([*other, holds, -literal] for other, literal in cases)
+        return holds
 
-        Those that are first of their kind are cases in which it is broken.
+    def _witness(self, sort: Sort, number: int) -> list[Literal]:
+        """Return a literal for each of the first places of a sort: that a witness is there.
+
+        Steps and claims are the same whatever nodes and opaque values are called. So a witness is
+        one of those before it, or the next element. The least value belongs to the first node.
         """
-        on, broken = self._asked.fresh(), self._asked.fresh()
-        cases: list[tuple[Literal, Clause]] = []
-        made: list[Clause] = []
-        for clause, row in clauses.items():
-            made.append([-on, *map(self.now, clause)])
-            if self._is_first(sorts, row):
-                case = self._asked.fresh()
-                made += [[-case, -self._next(literal)] for literal in clause]
-                cases.append((case, list(clause)))
-        made.append([-broken, *(case for case, _ in cases)])
-        self._asked.solver.add(made)
-        return Claim(name, source, on, broken, tuple(cases))
+        if (sort, number) not in self._witnesses:
+            size, named = self.sizes[sort], self.sizes[sort]
+            if sort != BOOL and self.model.sort(sort.name).kind in ("role", "opaque", "set"):
+                named = any(d.owner and d.owner.result == sort for d in self.model.sorts)
+            places = [self._circuit.variable() for _ in range(min(size, named + number + 1))]
+            self._solver.add([places, *([-x, -y] for x, y in combinations(places, 2))])
+            for place in range(named + 1, len(places)):
+                earlier = (self._witness(sort, n)[place - 1 : place] for n in range(number))
+                self._solver.add([[-places[place], *chain.from_iterable(earlier)]])
+            self._witnesses[sort, number] = places
+        return self._witnesses[sort, number]
 
     # --- questions --------------------------------------------------------------------------
 
-    def needed(self, claim: Claim, given: Iterable[Claim]) -> list[Claim] | None:
+    def needed(
+        self, claim: Claim, given: Iterable[Claim], *, soon: bool = False, by: Action | None = None
+    ) -> list[Claim] | None:
         """Return which of the `given` claims a proof of `claim` needs; None if a step breaks it.
 
         That it holds before the step is taken for granted, but not of an assertion, which is shown
-        without any others.
+        without any others. `soon`: the answer is None also if it would take long. `by`: the only
+        action to look at.
         """
-        if isinstance(claim.source, Assertion):
-            known = {c.on: c for c in given if not isinstance(c.source, Assertion)}
+        known: dict[Literal, Claim]
+        if isinstance(claim, Assertion):
+            known = {self._switch(c): c for c in given if not isinstance(c, Assertion)}
         else:
-            known = {c.on: c for c in (claim, *given)}
-        if self._asked.solve([claim.broken, *known], self.deadline):
+            known = {self._switch(c): c for c in (claim, *given)}
+        off = [-on for on in self._on.values() if on not in known]
+        taken = [] if by is None else [self.transition.taken[by.name]]
+        self._asked = [*off, *taken, *self._breaks(claim), *known]
+        if self._solver.solve(self._asked, self.deadline, _SOON if soon else None):
             return None
-        core = set(self._asked.solver.core())
-        return [other for on, other in known.items() if on in core and other is not claim]
-
-    def soon(self, claim: Claim, given: Iterable[Claim]) -> list[Claim] | None:
-        """Return what `needed` does; None also if that would take long."""
-        before = self.deadline
-        self.deadline = before.within(_SOON)
-        try:
-            return self.needed(claim, given)
-        except OutOfTime:
-            before.check()
-            return None
-        finally:
-            self.deadline = before
-
-    def fewest(self, claim: Claim, needed: list[Claim]) -> list[Claim]:
-        """Leave out of the claims that a proof needs open ones that it can do without.
-
-        Those that are inductive ask for no further work. What takes long stays: to show that a
-        greater instance needs no lemma may take a minute.
-        """
-        for other in [c for c in needed if not c.inductive]:
-            if other in needed:
-                fewer = self.soon(claim, [c for c in needed if c is not other])
-                if fewer is not None:
-                    needed = fewer
-        return needed
+        core = set(self._solver.core())
+        return [other for on, other in known.items() if on in core and other != claim]
 
     def breaking(self, claim: Claim) -> Break:
-        """Return the step that `needed` has just found, and what it takes of the state."""
-        model = self._asked.solver.model
-        (instance,) = self._asked.fired(0)
-        expansion = self.expansion
-        variables = range(2, expansion.rigid_end + expansion.width)
-        state = [v if self.now(v) in model else -v for v in variables]
-        violated = next(clause for case, clause in claim.cases if case in model)
-        later = 0 if isinstance(claim.source, Assertion) else 1
-        after = frozenset(v for v in variables if self._next(v) in model)
-        core = self._lift(state, instance, violated, later)
-        return Break(frozenset(state), core, after, instance)
+        """Return a step like that which `needed` has just found, from a state with little in it."""
+        true = self._solver.model
+        true = self._least(true, self._core(claim, true))
+        core, step = self._core(claim, true), self.transition.step(true)
+        state, cells = self.ground.structure(true), self.transition.cells(core)
+        question = [*self._asked, *self._chosen(true), *core]
+        return Break(state, cells, step, self.sizes, others=self._others(question, true))
 
-    def _lift(
-        self, state: Sequence[Literal], instance: Instance, violated: Clause, later: int
-    ) -> frozenset[Literal]:
+    def _others(self, question: Clause, true: frozenset[Literal]) -> tuple[Structure, ...]:
+        """Return the states of other answers, which differ from one where they can."""
+        found, rows = [], {*self._rows}
+        free = [x for x in self.transition.state if x not in rows or x in true]
+        for _ in range(_OTHERS):
+            self._solver.prefer([x if self._chance.random() < 0.3 else -x for x in free])
+            self._solver.solve(question, self.deadline)
+            found.append(self.ground.structure(self._solver.model))
+        self._solver.prefer([-x for x in free if x in rows])
+        return tuple(found)
+
+    def _chosen(self, true: frozenset[Literal]) -> list[Literal]:
+        """Return the literals of a model that say which step is taken, and the witnesses."""
+        choices = map(self.transition.choice, self.transition.inputs.values())
+        inputs = (x for choice in choices for _, x in choice)
+        return [x for x in chain(inputs, *self._witnesses.values()) if x in true]
+
+    def _core(self, claim: Claim, true: frozenset[Literal]) -> frozenset[Literal]:
         """Return literals of the state that suffice for the step and for the violation."""
-        lifted = self._lifted
-        mine = {lifted.literal(0, literal): literal for literal in state}
-        step = [
-            lifted.literal(0, other.fire) * (1 if other is instance else -1)
-            for other in self.expansion.instances
+        roots = [self.transition.guards[self.transition.step(true).action.name]]
+        for literal in self._breaks(claim):
+            cases = self._cases.get(abs(literal), [((), literal)])
+            roots += [x if x in true else -x for other, x in cases if true.isdisjoint(other)]
+        return self._circuit.reasons(roots, true, self.transition.state)
+
+    def _least(self, true: frozenset[Literal], core: frozenset[Literal]) -> frozenset[Literal]:
+        """Return a model with the same step in which relations have no rows without a need.
+
+        Whatever else is in a state would be explained, rather than what breaks the claim.
+        """
+        fixed = [
+            *self._asked,
+            *self._chosen(true),
+            *core,
+            *(-x for x in self._rows if x not in true),
         ]
-        holds = [lifted.literal(later, literal) for literal in violated]
-        core = self._sufficient(holds, step, [*mine], ())
-        blocked = [-lifted.literal(0, literal) for literal in instance.guard]
-        core += self._sufficient(blocked, [], [*mine], core)
-        return frozenset(mine[literal] for literal in core)
-
-    def _sufficient(
-        self, clause: Clause, given: list[Literal], state: list[Literal], known: Collection[Literal]
-    ) -> list[Literal]:
-        """Return which literals of a state, besides those `known`, contradict a clause."""
-        solver, lifted = self._lifted.solver, self._lifted
-        condition = lifted.fresh()
-        solver.add([[-condition, *clause]])
-        given = [condition, *given, *known]
-        if not lifted.solve(given, self.deadline):
-            core: list[Literal] = []
-        else:
-            satisfiable = lifted.solve([*given, *state], self.deadline)
-            assert not satisfiable, "the state does not lead to the violation"
-            found = set(solver.core()).difference(known)
-            core = [literal for literal in state if literal in found]
-        first = self.expansion.rigid_end
-        for literal in sorted(core, key=lambda x: (abs(x) < first, x > 0), reverse=True):
-            if literal in core:
-                fewer = [other for other in core if other != literal]
-                if not lifted.solve([*given, *fewer], self.deadline):
-                    kept = set(solver.core())
-                    core = [other for other in fewer if other in kept]
-        solver.add([[-condition]])
-        return core
+        wishes = [-x for x in self._rows if x in true and x not in core]
+        while not self._solver.solve([*fixed, *wishes], self.deadline):
+            unmet = set(self._solver.core())
+            wishes.remove(next(wish for wish in wishes if wish in unmet))
+        return self._solver.model
 
 
-def prenex(formula: Term) -> tuple[tuple[Var, ...], Term]:
-    """Return for which variables a formula says something, and what."""
-    if not isinstance(formula, Quantified) or formula.kind != "forall":
-        return (), formula
-    variables, body = prenex(formula.body)
-    return (*formula.variables, *variables), body
+def _picker(places: Sequence[int]) -> Callable[[Row], Row]:
+    """Return what takes some places out of a row."""
+    if len(places) > 1:
+        return itemgetter(*places)
+    return itemgetter(slice(places[0], places[0] + 1) if places else slice(0))

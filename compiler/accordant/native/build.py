@@ -68,10 +68,10 @@ def load(texts: Sequence[str], quick: bool = False) -> ctypes.CDLL:
         return ctypes.CDLL(str(copy))
 
 
-def load_beside(package: str, name: str) -> ctypes.CDLL | None:
-    """Return the library of a C file of a package; None if there is no compiler that works."""
+def load_beside(package: str, *names: str) -> ctypes.CDLL | None:
+    """Return the library of C files of a package, as one text; None without a compiler."""
     try:
-        return load((files(package).joinpath(name).read_text(encoding="utf-8"),))
+        return load(["".join((files(package) / name).read_text("utf-8") for name in names)])
     except NoCompiler:
         return None
 

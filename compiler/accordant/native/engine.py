@@ -10,14 +10,13 @@ from __future__ import annotations
 import ctypes
 import os
 import tempfile
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from enum import Enum
 from types import TracebackType
 from typing import IO, Self
 from weakref import finalize
 
-from accordant.model.system import Crashed
 from accordant.native.build import load
 from accordant.native.layout import WORD
 from accordant.native.source import Program
@@ -27,9 +26,6 @@ _HITS = 32
 """How many broken states of one claim are told; the same number as in states.h."""
 
 _GIGABYTE = 1 << 30
-
-_CRASHES = 8.0
-"""How many times less often a node crashes than it takes another step, while roaming."""
 
 
 class Stop(Enum):
@@ -92,32 +88,6 @@ class Hit:
     claim: str
     print: int
     action: int | None
-
-
-@dataclass(frozen=True)
-class Found:
-    """States as they lie in memory, one after the other."""
-
-    _library: ctypes.CDLL
-    states: bytes
-    count: int
-
-    def columns(self, first: int, count: int) -> list[int]:
-        """Return, for each of `count` bits from `first` on, in which states it is set."""
-        size = max(1, -(-self.count // 8))
-        rows = bytearray(size * count)
-        array = (ctypes.c_uint8 * len(rows)).from_buffer(rows)
-        self._library.gather(self.states, self.count, first, count, array, size)
-        return [int.from_bytes(rows[i * size : (i + 1) * size], "little") for i in range(count)]
-
-    def joined(self, others: Found) -> Found:
-        """Return these states and others of the same instance."""
-        return Found(self._library, self.states + others.states, self.count + others.count)
-
-    def bits(self, number: int) -> int:
-        """Return the bits of one state."""
-        size = len(self.states) // self.count
-        return int.from_bytes(self.states[number * size : (number + 1) * size], "little")
 
 
 class Engine:
@@ -244,56 +214,6 @@ class Engine:
         """
         return Stop(self._library.walk(seed, steps, states, idle, seconds))
 
-    def states(self, bits: Sequence[int]) -> Found:
-        """Return states that are given by their bits."""
-        size = self._words * 8
-        states = b"".join(state.to_bytes(size, "little") for state in bits)
-        return Found(self._library, states, len(bits))
-
-    def roam(self, seed: int, starts: Sequence[int], steps: int, every: int, count: int) -> Found:
-        """Return about `count` states of random executions from `starts`, of up to `steps` steps.
-
-        One of `every` states is returned; the same ones for the same `seed`. Crashes come less
-        often than other steps, since little is ever finished between them.
-        """
-        model = self.program.layout.model
-        rare = [_CRASHES if isinstance(a.trigger, Crashed) else 1.0 for a in model.actions]
-        size = self._words * 8
-        begun = self.states(starts).states
-        states = bytearray(size * count)
-        first = (_U64 * (self._words * len(starts))).from_buffer_copy(begun)
-        room = (_U64 * (self._words * count)).from_buffer(states)
-        found = self._library.roam(
-            seed,
-            first,
-            len(starts),
-            steps,
-            every,
-            (ctypes.c_double * len(rare))(*rare),
-            room,
-            count,
-        )
-        return Found(self._library, bytes(states[: size * found]), found)
-
-    def begin_in(self, starts: Sequence[int]) -> None:
-        """Begin the visit in these states as well; they are on the second level."""
-        begun = self.states(starts).states
-        first = (_U64 * (self._words * len(starts))).from_buffer_copy(begun)
-        self._library.begin_in(first, len(starts))
-
-    def kept(self, most: int) -> Found:
-        """Return up to `most` of the states that were found, of all levels alike.
-
-        The engine must have been told to keep them. The visit can't go on after it.
-        """
-        count = self.keep_all()
-        taken = min(count, most)
-        states = bytearray(self._words * 8 * taken)
-        room = (_U64 * (self._words * taken)).from_buffer(states)
-        self._library.kept_states(count, room, taken)
-        del room
-        return Found(self._library, bytes(states), taken)
-
     def save(self, file: IO[bytes]) -> bool:
         """Write how far the visit is; False if there is no room for it."""
         return bool(self._library.save(file.fileno()))
@@ -349,26 +269,6 @@ def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
         "save": (whole, whole),
         "restore": (whole, whole),
         "keep_all": (_U64,),
-        "roam": (
-            _U64,
-            _U64,
-            words,
-            _U64,
-            *[ctypes.c_uint32] * 2,
-            ctypes.POINTER(ctypes.c_double),
-            words,
-            _U64,
-        ),
-        "begin_in": (None, words, _U64),
-        "kept_states": (None, _U64, words, _U64),
-        "gather": (
-            None,
-            ctypes.c_char_p,
-            _U64,
-            *[ctypes.c_uint32] * 2,
-            ctypes.POINTER(ctypes.c_uint8),
-            _U64,
-        ),
         "columns": (None, *[ctypes.c_uint32] * 2, ctypes.POINTER(ctypes.c_uint8), _U64),
     }
     for name, (result, *arguments) in types.items():

@@ -1,83 +1,146 @@
 /* --- states to learn from ------------------------------------------------------------------------
 
-   Random executions from given states, of which some states are handed over as they are. Nothing is
-   entered: what is asked for is variety, not which states are new. For that, random parts of the
-   state stay as they are for a while, as if nodes were slow or cut off, and no step that changes them
-   is taken. Otherwise all nodes soon know all there is to know. */
+   Random executions, of which states are handed over as they are. This text stands in place of the
+   visit: no state is entered anywhere, and each value is a bit of its own.
 
-/* Choose what stays as it is: each bit with a chance of one in two to the `power`; nothing if 0. */
-static void freeze(Worker *w, int power) {
+   Left to chance, an execution uses up the ballots of a small instance before one is finished, and
+   then all nodes soon know all there is to know. So each has habits: how often it takes which action,
+   and which parts of the state stay as they are, as if nodes were slow or cut off (Groce and others,
+   Swarm Testing, 2012). And executions go on from the states that were new: in which a bit has
+   changed, for the first time while a certain other one was set, or was not (Lipovetzky and Geffner,
+   Width and Serialization of Classical Planning Problems, 2012). */
+
+#define ROWS ((1 << 22) / W)                    /* beyond 64 MiB changes share their rows */
+#define ROUND 20000                             /* steps after which it is seen how much was new */
+
+static Worker worker;
+static u64 frozen[W];                           /* bits that no step changes */
+static double weight[FUNCTIONS];
+static struct { u32 count, word[W]; u64 bits[W]; } change; /* what the chosen step turns over */
+static u64 *met;                                /* of a change: what was set then, and what was not */
+static u64 context[W];                          /* bits beside each of which a change is another one */
+
+static u64 some_bits(void) { return scrambled(worker.random += 0x9E3779B97F4A7C15ull); }
+static u32 below(u32 count) { return (some_bits() >> 32) * count >> 32; }
+
+/* Take note of a possible step; in the end each is the chosen one with the same chance. */
+void successor(Worker *w, u64 *t, u32 action) {
+    u32 count = 0, word[W];
+    u64 bits[W], hindered = 0;
+    for (u32 d = 0; d < D; w->dirty[d++] = 0)
+        for (u64 some = w->dirty[d]; some; some &= some - 1) {
+            u32 i = d * 64 + FIRST(some);
+            if (t[i] == w->s[i]) continue;
+            word[count] = i, bits[count] = t[i] ^ w->s[i];
+            hindered |= bits[count++] & frozen[i];
+            t[i] = w->s[i];
+        }
+    if (!count || hindered || below(++w->seen)) return;
+    for (change.count = count; count--;) change.word[count] = word[count], change.bits[count] = bits[count];
+}
+
+/* `unasked`: of each action, whether a node takes it of its own accord. Those disturb. */
+static void new_habits(const u8 *unasked) {
+    u32 calm = below(5), power = below(4) ? 2 + below(4) : 0;
+    for (u32 i = 0; i < FUNCTIONS; i++)
+        weight[i] = 1.0 / (1 << (below(3) ? below(3) : below(12)) + calm * unasked[actions[i].number]);
     for (u32 i = 0; i < W; i++) {
         frozen[i] = power ? ~0ull : 0;
-        for (int j = 0; j < power; j++) {
-            chance(w);
-            frozen[i] &= w->random * 0x9E3779B97F4A7C15ull;
-        }
+        for (u32 j = 0; j < power; j++) frozen[i] &= some_bits();
     }
 }
 
-/* Take random executions from the `count` states of `starts`, of up to `steps` steps each, and put one
-   of `every` states into `to`, until there are `room`; return how many there are. `rare`: how many
-   times less often an action is taken than others. */
-u64 roam(u64 seed, const u64 *starts, u64 count, u32 steps, u32 every, const double *rare, u64 *to,
-         u64 room) {
-    Worker *w = E.workers[0];
-    w->mode = WALK;
-    w->random = seed * 0x9E3779B97F4A7C15ull + 0x1234567;
-    for (int i = 0; i < 8; i++) chance(w);
-    w->enough = ~0ull;                          /* the clock is not looked at */
+static void begin_in(const u64 *state, const u8 *unasked) {
+    memcpy(worker.s, state, W * 8), memcpy(worker.t, state, W * 8);
+    new_habits(unasked);
+}
+
+/* Take one random step, if there is one that changes the state. */
+static int step(void) {
+    double left[FUNCTIONS], sum = 0;            /* sums of few powers of two are exact */
+    for (u32 i = 0; i < FUNCTIONS; i++) sum += left[i] = weight[i];
+    for (worker.seen = 0; !worker.seen;) {
+        if (sum == 0) return 0;
+        u32 i = 0;
+        for (double at = sum * below(1 << 20) / (1 << 20); (at -= left[i]) >= 0;) i++;
+        sum -= left[i], left[i] = 0;
+        actions[i].take(&worker);
+    }
+    for (u32 k = 0; k < change.count; k++) worker.t[change.word[k]] = worker.s[change.word[k]] ^= change.bits[k];
+    return 1;
+}
+
+static u64 meet(u64 number) {
+    u64 *row = met + number % ROWS * 2 * W, fresh = 0;
+    for (u32 j = 0; j < W; j++) {
+        u64 s = worker.s[j];
+        fresh |= (s & ~row[2 * j]) | ~(s | row[2 * j + 1]);
+        row[2 * j] |= s, row[2 * j + 1] |= ~s;
+    }
+    return fresh;
+}
+
+/* Whether the last step has led to something new. */
+static int is_new(void) {
+    u64 fresh = 0;
+    for (u32 k = 0; k < change.count; k++)
+        for (u64 some = change.bits[k] & worker.s[change.word[k]]; some; some &= some - 1) {
+            u64 i = change.word[k] * 64 + FIRST(some);
+            fresh |= meet(i);
+            for (u32 j = 0; j < W; j++)
+                for (u64 other = context[j] & worker.s[j]; other; other &= other - 1)
+                    fresh |= meet(i + 64ull * W * (1 + j * 64 + FIRST(other)));
+        }
+    return fresh != 0;
+}
+
+/* Tell changes apart by more bits; return whether there were any left. */
+static int widen(int times) {
+    for (u32 i = 0; i < W; i++) context[i] |= times >= 3 ? ~0ull : some_bits() & some_bits();
+    return times <= 3;
+}
+
+/* Add new states to the `count` of `states`, for so many `steps` or until hardly any is new; return
+   how many there are then. Where there is no more `room` they take the places of others, but not of
+   those that were given. */
+u64 discover(u64 seed, const u8 *unasked, u64 *states, u64 count, u64 room, u64 steps) {
+    worker.random = scrambled(seed);
+    memset(context, 0, sizeof context);
+    met = calloc(ROWS, 2 * W * 8);
+    u32 *spent = calloc(room, sizeof(u32));     /* steps on the way to a state: they use values up */
+    u64 given = count, found = 0;
+    for (u64 taken = 0, next = ROUND, widened = 0; met && spent && taken < steps; taken++) {
+        if (taken >= next) {
+            if (found < ROUND / 200 && !widen(widened++) && found < 4) break;
+            found = 0, next += ROUND;
+        }
+        int far = !below(32);
+        u32 from = below(far ? given : count), other = below(count);
+        if (spent[other] < spent[from]) from = other;
+        u32 depth = spent[from];
+        begin_in(states + (u64)from * W, unasked);
+        for (u32 left = 1 + below(far ? 64 : 12); left && step(); left--, taken++, depth++) {
+            if (!is_new()) continue;
+            u64 to = count < room ? count++ : given + below(room - given);
+            memcpy(states + to * W, worker.s, W * 8);
+            spent[to] = depth, found++;
+        }
+    }
+    free(met), free(spent);
+    return count;
+}
+
+/* Take executions from the `count` states of `starts`, of up to `steps` steps each, and put one of
+   `every` states into `to`, until there are `room`; return how many there are. */
+u64 roam(u64 seed, const u8 *unasked, const u64 *starts, u64 count, u32 steps, u32 every, u64 *to, u64 room) {
+    worker.random = scrambled(seed);
     u64 found = 0;
     for (u64 tries = 0; tries < room && found < room; tries++) {
-        double weight[FUNCTIONS], times[FUNCTIONS] = {0}, out = (int)(chance(w) * 3) * 0.2;
-        int fair = chance(w) < 0.5;
-        for (u32 i = 0; i < FUNCTIONS; i++) {
-            double some = chance(w);
-            weight[i] = chance(w) < out ? -1 : (fair ? 1 : some * some) * rare[actions[i].number];
-        }
-        set_state(w, starts + (u64)(chance(w) * count) * W);
-        u32 much = 1 + (u32)(chance(w) * steps), next = 1 + (u32)(chance(w) * every);
-        int slow = chance(w) < 0.7;
-        for (u32 i = 1, idle = 0; i <= much && found < room && idle < 3; i++) {
-            if (i % 8 == 1) freeze(w, slow ? (int)(chance(w) * 6) : 0);
-            if (!random_step(w, weight, times)) {
-                idle++, i |= 7;
-                continue;
-            }
-            idle = 0;
-            set_state(w, w->chosen);
-            if (i < next) continue;
-            next += every;
-            memcpy(to + found++ * W, w->s, W * 8);
-        }
+        begin_in(starts + (u64)below(count) * W, unasked);
+        for (u32 left = 1 + below(steps); left && found < room && step(); left--)
+            if (!below(every)) memcpy(to + found++ * W, worker.s, W * 8);
     }
-    freeze(w, 0);
-    w->mode = SEARCH;
     return found;
-}
-
-/* Begin a visit in the `count` states of `starts` as well. */
-void begin_in(const u64 *starts, u64 count) {
-    Worker *w = E.workers[0];
-    for (u64 i = 0; i < count; i++) {
-        set_state(w, starts + i * W);
-        if (!enter(w->print, 1)) continue;
-        store(w, w->s, w->print);
-        E.count++;
-    }
-}
-
-/* Put `room` of the kept states into `to`, of all levels alike; they are `all`, which is as many or more. */
-void kept_states(u64 all, u64 *to, u64 room) {
-    Worker *w = calloc(1, sizeof(Worker));
-    u64 state = 0, taken = 0;
-    for (u64 i = 0; i < E.kept.count && load_block(E.kept.all[i]); i++) {
-        Block *block = E.kept.all[i];
-        for (u64 at = 0; at < block->used; state++) {
-            at = load(w, block->data + at) - block->data;
-            if ((state + 1) * room / all > taken) memcpy(to + taken++ * W, w->s, W * 8);
-        }
-    }
-    free(w);
 }
 
 /* For `count` bits of the state from the bit `first` on: in which of the states they are set. Each

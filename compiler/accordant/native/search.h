@@ -362,14 +362,6 @@ void go_on(const u64 *ignored, const u64 *told, const u64 *ends) {
     if (!E.workers[0]->generated) look_at_first();
 }
 
-static u64 frozen[W];                           /* bits that no random step changes; see roam.h */
-
-static int is_hindered(const Worker *w, const u64 *t) {
-    u64 changed = 0;
-    for (u32 i = 0; i < W; i++) changed |= (t[i] ^ w->s[i]) & frozen[i];
-    return changed != 0;
-}
-
 static void other_use(Worker *w, const u64 *t, u64 print, u32 action) {
     if (w->mode == LIST) {
         if (w->seen < w->room) {
@@ -379,7 +371,7 @@ static void other_use(Worker *w, const u64 *t, u64 print, u32 action) {
         w->seen++;
         return;
     }
-    if (print == w->print || is_hindered(w, t)) return;
+    if (print == w->print) return;
     w->random ^= w->random << 13, w->random ^= w->random >> 7, w->random ^= w->random << 17;
     if (w->random % ++w->seen) return;
     memcpy(w->chosen, t, W * 8);

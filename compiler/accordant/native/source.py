@@ -14,12 +14,12 @@ from accordant.finite.rivals import Rivals
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort, Symbol, Term, symbols_of
-from accordant.native.actions import Actions
+from accordant.native.actions import Actions, Function
 from accordant.native.build import TooLarge
 from accordant.native.layout import WORD, Cells, Layout
 from accordant.native.writer import Writer
 
-_PARTS = ("states.h", "symmetry.h", "search.h", "walks.h", "kept.h", "roam.h")
+_PARTS = ("states.h", "symmetry.h", "search.h", "walks.h", "kept.h")
 """What is done with the states, in an order in which C can read it."""
 
 _WORDS = 1 << 14
@@ -65,46 +65,70 @@ def write(
     if rivals is True:
         rivals = Rivals(model)
     actions = Actions(writer, rivals or None, numbers)
-    functions = [
-        function
-        for number, action in enumerate(model.actions)
-        for function in actions.functions(number, action)
-    ]
-    texts = [f.text for f in functions]
+    functions = _functions(model, actions)
     judge = _judge(writer, formulas, numbers)
-    elements = {sort: layout.size(sort) for sort in symmetric}
-    sizes = {
-        "W": layout.words,
-        "ACTIONS": len(model.actions),
-        "FUNCTIONS": len(functions),
-        "CLAIMS": len(names),
-        "SYMMETRIC": int(bool(elements)),
-        "ELEMENTS": sum(elements.values()),
-        "SYMBOLS": len(layout.cells),
-    }
-    head = "".join(f"#define {name} {size}\n" for name, size in sizes.items()) + _text("steps.h")
-    common = writer.tables + "\n".join(actions.takers) + "\n"
+    elements = sum(map(layout.size, symmetric))
+    sizes = {"CLAIMS": len(names), "SYMMETRIC": int(bool(elements)), "ELEMENTS": elements}
     changed = [action.changed for action in model.actions]
     touched = [[numbers[n] for n, f in formulas.items() if symbols_of(f) & c] for c in changed]
     touched.append(list(numbers.values()))
-    calls = ",".join(f"{{{f.name},{f.number}}}" for f in functions)
-    declared = "".join(f"SHARED void {f.name}(Worker*w);\n" for f in functions)
     words = len(names) // WORD + 2
     main = "".join(
         (
             _array("const u64 touches[ACTIONS+1][CW]", _claims(touched, words)),
             _array("const u64 first_state[W]", _words(layout, layout.pack(layout.start))),
             _array("const u64 telling[W]", _words(layout, _telling(layout))),
-            f"static const Numbered actions[FUNCTIONS]={{{calls}}};\n",
             _symmetry(layout) if elements else "",
             *map(_text, _PARTS),
         )
     )
-    parts = [[*texts, judge]]
+    common = writer.tables + "\n".join(actions.takers)
+    return Program(layout, names, _files(layout, sizes, common, functions, judge, main))
+
+
+def write_roaming(model: Model, start: Structure) -> Program:
+    """Return the program for random executions of an instance. Raises `TooLarge`.
+
+    Each handler that accepts an event may take it, as proofs have it.
+    """
+    layout = Layout(model, start, None, [s for s, c in start.carriers.items() if len(c) < WORD])
+    check_size(layout)
+    writer = Writer(layout)
+    functions = _functions(model, Actions(writer, None, {}))
+    sizes = {"CLAIMS": 0, "SYMMETRIC": 0, "ELEMENTS": 0, "FEW": 0}
+    return Program(layout, (), _files(layout, sizes, writer.tables, functions, "", _text("roam.h")))
+
+
+def _functions(model: Model, actions: Actions) -> list[Function]:
+    return [f for pair in enumerate(model.actions) for f in actions.functions(*pair)]
+
+
+def _files(
+    layout: Layout,
+    sizes: Mapping[str, int],
+    common: str,
+    functions: Sequence[Function],
+    judge: str,
+    main: str,
+) -> tuple[str, ...]:
+    """Return the files of a program: each has what is `common`, and the first one `main`."""
+    sizes = {
+        "W": layout.words,
+        "ACTIONS": len(layout.model.actions),
+        "FUNCTIONS": len(functions),
+        "SYMBOLS": len(layout.cells),
+        **sizes,
+    }
+    head = "".join(f"#define {name} {size}\n" for name, size in sizes.items()) + _text("steps.h")
+    head += "".join(f"SHARED void {f.name}(Worker*w);\n" for f in functions)
+    calls = _array(
+        "const Numbered actions[FUNCTIONS]", (f"{{{f.name},{f.number}}}" for f in functions)
+    )
+    parts = [[*(f.text for f in functions), judge]]
     if sum(map(len, parts[0])) > _LARGE:
         parts = _halves(parts[0])
-    bodies = [head + declared + common + "\n".join(part) + "\n" for part in parts]
-    return Program(layout, names, (bodies[0] + main, *bodies[1:]))
+    first, *others = ("\n".join((head, common, *part, "")) for part in parts)
+    return first + calls + main, *others
 
 
 def check_size(layout: Layout) -> None:

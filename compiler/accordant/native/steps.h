@@ -18,7 +18,9 @@ typedef uint64_t u64;
 
 #define INLINE static inline __attribute__((always_inline))
 #define SHARED __attribute__((visibility("hidden")))
+#ifndef FEW
 #define FEW 8                                   /* words of a state that a step just copies */
+#endif
 #define SMALL (W <= FEW)
 #define D ((W + 63) / 64)                       /* words with a bit for each word of a state */
 #define CW ((CLAIMS + 63) / 64 + 1)             /* words with a bit for each claim */

@@ -230,6 +230,8 @@ class Terms(ABC):
                 pass
             case _:
                 return None
+        if member in self.layout.cells:
+            return None
         inside = Apply(member, (node, quorum)) if member is not None else None
         rest = [part for part in parts if part != inside]
         if len(rest) != len(parts) - 1 or any(quorum in free_variables(part) for part in rest):
