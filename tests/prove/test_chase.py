@@ -103,7 +103,7 @@ def test_paxos_is_proved_and_cores_have_what_goes_without_saying() -> None:
         for symbol in task.symbols.intersection(work.total):
             assert {digests[f"unique {symbol.name}"], total_digest(symbol)} <= result.core
         if any(symbol.name == "Ballot.<" for symbol in task.symbols):
-            assert digests["order Ballot: transitive"] in result.core
+            assert digests["Ballot: transitive"] in result.core
 
 
 @pytest.mark.parametrize("name", ["one_phase_paxos", "paxos_volatile_promise"])

@@ -107,7 +107,9 @@ class Signature:
         (symbol,) = hypothesis.symbols
         if symbol in self.functions:
             return hypothesis.name == f"unique {symbol.name}"
-        return symbol in self.orders.values() and hypothesis.name.startswith("order ")
+        return symbol in self.orders.values() and hypothesis.name in {
+            f"{symbol.arguments[0]}: {law}" for law in ("irreflexive", "transitive", "total")
+        }
 
     def declarations(self) -> Iterator[str]:
         """Yield the declarations of all sorts and symbols."""
