@@ -7,6 +7,7 @@ from accordant.command.found import extended
 from accordant.infer.find import Options, find
 from accordant.prove.verify import VerifyOptions, verify
 
+from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec
 
 QUICK = {
@@ -32,3 +33,12 @@ def test_it_is_proved_from_safety_alone(name: str) -> None:
         extended(one, found.invariants).model, VerifyOptions(search=False, instances=False)
     )
     assert {result.status for result in report.properties} == {"proved"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "name", ["multi_paxos", "reliable_broadcast", "shard_transfer", "three_phase_commit"]
+)
+def test_a_spec_of_the_library_is_proved_without_its_invariants(name: str) -> None:
+    one = bare(ROOT / f"specs/{name}.accord")
+    assert verdict(one, find(one.model, Options(seconds=600.0))) == "proved"

@@ -122,10 +122,24 @@ def _body(said: _Said) -> str:
     if len(indent + whole) <= _WIDTH:
         return "\n".join([*lines, indent + whole]) + "\n"
     if not given:
-        return "\n".join([*lines, indent + whole]) + "\n"
+        return "\n".join([*lines, _folded(indent + whole)]) + "\n"
     parts = [*said.given[:1], *(f"    and {part}" for part in said.given[1:])]
     parts += [f"    implies {said.then[0]}", *(f"        and {part}" for part in said.then[1:])]
-    return "\n".join([*lines, *(indent + part for part in parts)]) + "\n"
+    return "\n".join([*lines, *(_folded(indent + part) for part in parts)]) + "\n"
+
+
+def _folded(line: str) -> str:
+    """Break a line that is too long before connectives, the weakest first."""
+    margin = len(line) - len(line.lstrip()) + 4
+    lines = []
+    while len(line) > _WIDTH:
+        places = (line.rfind(word, margin, _WIDTH) for word in (" implies ", " or ", " and "))
+        place = next((place for place in places if place > 0), None)
+        if place is None:
+            break
+        lines.append(line[:place])
+        line = " " * margin + line[place + 1 :]
+    return "\n".join([*lines, line])
 
 
 def _implication(phrases: Phrases, lemma: Lemma) -> _Said:
@@ -165,6 +179,8 @@ def _name(plain: Implication) -> str:
             if len(subjects) == 1 and not denied:
                 return f"one_{snake(sort.name)}_per_{subject}"
             return f"{subject}_{'differ_in' if denied else 'agree_on'}_{snake(sort.name)}"
+        case _ if subjects == [_noun(then)] and not denied and _is_sent(then):
+            return f"{subject}_was_sent"
         case _ if not subjects or subjects == [_noun(then)]:
             return f"{subject}_is_{'bounded' if denied else 'complete'}"
         case _:
@@ -174,6 +190,10 @@ def _name(plain: Implication) -> str:
 
 def _changes(term: Term) -> bool:
     return any(symbol.mutable for symbol in symbols_of(term))
+
+
+def _is_sent(term: Term) -> bool:
+    return any(symbol.name.startswith("sent.") for symbol in symbols_of(term))
 
 
 def _noun(term: Term) -> str:
