@@ -110,3 +110,25 @@ def test_paxos_is_proved_and_cores_have_what_goes_without_saying() -> None:
 def test_what_is_wrong_has_a_model(name: str) -> None:
     _, results = chased(f"specs/flawed/{name}.accord")
     assert "sat" in {result.status for _, result in results}
+
+
+@pytest.mark.parametrize("name", ["x1", "y1", "0", "a.b"])
+def test_a_constant_may_have_any_name(name: str) -> None:
+    other = Var("other", THING)
+    differs = Quantified("exists", (other,), negation(Equal(other, Var(name, THING))))
+    assert Chase(Signature((), (), {}), [differs], []).run(math.inf).status == "sat"
+
+
+def test_constants_of_two_sorts_may_have_one_name() -> None:
+    orders = [Symbol(f"{s}.<", (s, s), BOOL, False) for s in map(Sort, "AB")]
+    both = conjunction(
+        Apply(less, tuple(map(Var, names, less.arguments)))
+        for less, names in zip(orders, ("pq", "qp"), strict=True)
+    )
+    assert Chase(Signature(orders, (), {}), [both], []).run(math.inf).status == "sat"
+
+
+def test_one_value_is_not_leaned_on_unless_it_is_given() -> None:
+    one, other = Var("p", THING), Var("q", THING)
+    two = [Apply(RED, (one,)), Apply(RED, (other,)), negation(Equal(one, other))]
+    assert Chase(Signature((RED,), (RED,), {}), two, []).run(math.inf).status == "unknown"

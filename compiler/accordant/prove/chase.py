@@ -171,7 +171,7 @@ class Chase:
             answer = self._check() if time.monotonic() < deadline else z3.Z3_L_UNDEF
             if answer == z3.Z3_L_FALSE:
                 atoms = (atom.decl().name() for atom in self._solver.unsat_core())
-                return Result("unsat", self._core({self._digests[atom] for atom in atoms}))
+                return self._proof({self._digests[atom] for atom in atoms})
             if answer != z3.Z3_L_TRUE:
                 break
             last = Candidate(self._signature, model_of(self._solver), self._constants)
@@ -195,8 +195,8 @@ class Chase:
         )
         return int(found[1]) if found else 0
 
-    def _core(self, digests: Set[str]) -> frozenset[str]:
-        """Return what a proof leans on: some hypotheses, and what goes without saying of them."""
+    def _proof(self, digests: Set[str]) -> Result:
+        """Return a proof that leans on some hypotheses, and what goes without saying of them."""
         signature = self._signature
         used = set[Symbol]().union(
             *map(symbols_of, self._formulas),
@@ -204,8 +204,10 @@ class Chase:
         )
         silent = [h for h in self._hypotheses if signature.says(h) and h.symbols <= used]
         functions = used & signature.functions.keys()
-        assert functions <= {s for h in silent for s in h.symbols}, "a function may have two values"
-        return frozenset((*digests, *(h.digest for h in silent), *map(total_digest, functions)))
+        if not functions <= {s for h in silent for s in h.symbols}:
+            return Result("unknown")  # for all that is given, one of them has two values
+        core = (*digests, *(h.digest for h in silent), *map(total_digest, functions))
+        return Result("unsat", frozenset(core))
 
     def _check(self) -> int:
         solver = self._solver
@@ -263,7 +265,7 @@ class Chase:
         for inner, atom in zip(rule.inner, atoms, strict=True):
             self._text.append(f"(declare-const {atom} Bool)")
             self._active.append(_Active(inner, atom, tuple(names[v] for v in inner.given)))
-        text = rule.text.format(*atoms, **{v.name: name.text for v, name in names.items()})
+        text = rule.text.format(*[name.text for name in names.values()], atoms=atoms)
         self._text.append(f"(assert (=> {active.atom} {text}))")
 
     def _new(self, variable: Var, depth: int) -> Name:

@@ -13,12 +13,13 @@ which can be put there in their order. So the solver knows of `<` what the order
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from functools import lru_cache
+from itertools import count
 from typing import assert_never
 
-from accordant.model.forms import miniscope, numbered, rename, transform
+from accordant.model.forms import miniscope, rename, transform
 from accordant.model.term import (
     BOOL,
     And,
@@ -47,8 +48,8 @@ from accordant.prove.obligations import Hypothesis
 class Rule:
     """That `body` holds for all `variables`; those that are `given` are bound outside of it.
 
-    `text` is the body with a place for a term of each of `given`, `variables` and `witnesses`, by
-    its name, and for an atom of each of the `inner` rules, by its number.
+    `text` is the body with a place for a term of each of `given`, `variables` and `witnesses`, in
+    this order, and for each of the `atoms` of the `inner` rules.
     """
 
     given: tuple[Var, ...]
@@ -125,8 +126,10 @@ class Signature:
 
     def _whole(self, formula: Term) -> Rule:
         """Return a formula in negation normal form as a rule without variables."""
-        functional = miniscope(transform(rename(formula, numbered("x"), {}), self._as_function))
-        return self._rule((), rename(functional, numbered("y"), {}))
+        taken = {variable.name for variable in free_variables(formula)}
+        apart = rename(formula, _fresh("x", taken), {})
+        functional = miniscope(transform(apart, self._as_function))
+        return self._rule((), rename(functional, _fresh("y", taken), {}))
 
     def _as_function(self, atom: Apply) -> Term:
         if atom.symbol not in self.functions:
@@ -144,9 +147,9 @@ class Signature:
             return f"({head} {' '.join(self._text(p, rule) for p in parts)})" if parts else head
 
         match term:
-            case Var(name=name, sort=sort):
+            case Var(sort=sort):
                 self.sort(sort)
-                return f"{{{name}}}"
+                return f"{{{(*rule.given, *rule.variables, *rule.witnesses).index(term)}}}"
             case Truth(value=value):
                 return "true" if value else "false"
             case Element():
@@ -168,10 +171,16 @@ class Signature:
                 return self._text(body, rule)
             case Quantified():
                 rule.inner.append(self._rule(*_prenex(term)))
-                return f"{{{len(rule.inner) - 1}}}"
+                return f"{{atoms[{len(rule.inner) - 1}]}}"
             case Not() | Implies() | Iff() | Ite():
                 raise AssertionError("not in negation normal form")
         assert_never(term)
+
+
+def _fresh(prefix: str, taken: Set[str]) -> Callable[[Var], Var]:
+    """Return a maker of numbered names for `rename`, none of which is `taken`."""
+    names = (name for number in count(1) if (name := f"{prefix}{number}") not in taken)
+    return lambda variable: Var(next(names), variable.sort)
 
 
 def _prenex(term: Term) -> tuple[tuple[Var, ...], Term]:
