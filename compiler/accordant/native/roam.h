@@ -11,17 +11,32 @@
    Width and Serialization of Classical Planning Problems, 2012). */
 
 #define ROWS ((1 << 22) / W)                    /* beyond 64 MiB changes share their rows */
+#define STEP 512                                /* words that take as long to compare as one step */
 #define ROUND 20000                             /* steps after which it is seen how much was new */
 
 static Worker worker;
-static u64 frozen[W];                           /* bits that no step changes */
+static struct { u64 seed; u32 power; } habit;   /* one of 2^power bits is frozen, or none */
+static struct { u32 count, word[W]; u8 has[W]; } used; /* all other words of the state are zero */
 static double weight[FUNCTIONS];
 static struct { u32 count, word[W]; u64 bits[W]; } change; /* what the chosen step turns over */
-static u64 *met;                                /* of a change: what was set then, and what was not */
+typedef struct { u64 sum; struct { u64 ever, always; } set[W]; } Met;
+static Met *met;                                /* of a change: what was set then; see `meet` */
+static u64 compared;                            /* words, in `meet` */
 static u64 context[W];                          /* bits beside each of which a change is another one */
 
 static u64 some_bits(void) { return scrambled(worker.random += 0x9E3779B97F4A7C15ull); }
 static u32 below(u32 count) { return (some_bits() >> 32) * count >> 32; }
+
+/* The bits of a word that no step changes. */
+static u64 frozen(u32 i) {
+    u64 all = habit.power ? ~0ull : 0;
+    for (u32 j = 0; j < habit.power; j++) all &= scrambled(habit.seed + 8 * i + j);
+    return all;
+}
+
+static void use(u32 i) {
+    if (!used.has[i]) used.has[i] = 1, used.word[used.count++] = i;
+}
 
 /* Take note of a possible step; in the end each is the chosen one with the same chance. */
 void successor(Worker *w, u64 *t, u32 action) {
@@ -32,7 +47,7 @@ void successor(Worker *w, u64 *t, u32 action) {
             u32 i = d * 64 + FIRST(some);
             if (t[i] == w->s[i]) continue;
             word[count] = i, bits[count] = t[i] ^ w->s[i];
-            hindered |= bits[count++] & frozen[i];
+            hindered |= bits[count++] & frozen(i);
             t[i] = w->s[i];
         }
     if (!count || hindered || below(++w->seen)) return;
@@ -41,17 +56,17 @@ void successor(Worker *w, u64 *t, u32 action) {
 
 /* `unasked`: of each action, whether a node takes it of its own accord. Those disturb. */
 static void new_habits(const u8 *unasked) {
-    u32 calm = below(5), power = below(4) ? 2 + below(4) : 0;
+    u32 calm = below(5);
+    habit.seed = some_bits(), habit.power = below(4) ? 2 + below(4) : 0;
     for (u32 i = 0; i < FUNCTIONS; i++)
         weight[i] = 1.0 / (1 << (below(3) ? below(3) : below(12)) + calm * unasked[actions[i].number]);
-    for (u32 i = 0; i < W; i++) {
-        frozen[i] = power ? ~0ull : 0;
-        for (u32 j = 0; j < power; j++) frozen[i] &= some_bits();
-    }
 }
 
 static void begin_in(const u64 *state, const u8 *unasked) {
     memcpy(worker.s, state, W * 8), memcpy(worker.t, state, W * 8);
+    while (used.count) used.has[used.word[--used.count]] = 0;
+    for (u32 i = 0; i < W; i++)
+        if (state[i]) use(i);
     new_habits(unasked);
 }
 
@@ -66,17 +81,25 @@ static int step(void) {
         sum -= left[i], left[i] = 0;
         actions[i].take(&worker);
     }
-    for (u32 k = 0; k < change.count; k++) worker.t[change.word[k]] = worker.s[change.word[k]] ^= change.bits[k];
+    for (u32 k = 0; k < change.count; k++)
+        use(change.word[k]), worker.t[change.word[k]] = worker.s[change.word[k]] ^= change.bits[k];
     return 1;
 }
 
+/* Note the state beside a change; not zero if a bit is set for the first time, or is not. Most words
+   are zero, so a sum over the others tells whether all is still there that always was. */
 static u64 meet(u64 number) {
-    u64 *row = met + number % ROWS * 2 * W, fresh = 0;
-    for (u32 j = 0; j < W; j++) {
-        u64 s = worker.s[j];
-        fresh |= (s & ~row[2 * j]) | ~(s | row[2 * j + 1]);
-        row[2 * j] |= s, row[2 * j + 1] |= ~s;
+    Met *row = met + number % ROWS;
+    u64 fresh = 0, sum = 1;
+    compared += used.count;
+    for (u32 k = 0; k < used.count; k++) {
+        u64 j = used.word[k], s = worker.s[j];
+        fresh |= s & ~row->set[j].ever, row->set[j].ever |= s;
+        sum += row->set[j].always = row->sum ? row->set[j].always & s : s;
     }
+    for (u32 j = 0; row->sum && sum != row->sum && j < W; j++)
+        if (row->set[j].always && !used.has[j]) row->set[j].always = 0;
+    fresh |= sum ^ row->sum, row->sum = sum;
     return fresh;
 }
 
@@ -87,8 +110,8 @@ static int is_new(void) {
         for (u64 some = change.bits[k] & worker.s[change.word[k]]; some; some &= some - 1) {
             u64 i = change.word[k] * 64 + FIRST(some);
             fresh |= meet(i);
-            for (u32 j = 0; j < W; j++)
-                for (u64 other = context[j] & worker.s[j]; other; other &= other - 1)
+            for (u32 n = 0; n < used.count; n++)
+                for (u64 j = used.word[n], other = context[j] & worker.s[j]; other; other &= other - 1)
                     fresh |= meet(i + 64ull * W * (1 + j * 64 + FIRST(other)));
         }
     return fresh != 0;
@@ -104,12 +127,12 @@ static int widen(int times) {
    how many there are then. Where there is no more `room` they take the places of others, but not of
    those that were given. */
 u64 discover(u64 seed, const u8 *unasked, u64 *states, u64 count, u64 room, u64 steps) {
-    worker.random = scrambled(seed);
+    worker.random = scrambled(seed), compared = 0;
     memset(context, 0, sizeof context);
-    met = calloc(ROWS, 2 * W * 8);
+    met = calloc(ROWS, sizeof *met);
     u32 *spent = calloc(room, sizeof(u32));     /* steps on the way to a state: they use values up */
     u64 given = count, found = 0;
-    for (u64 taken = 0, next = ROUND, widened = 0; met && spent && taken < steps; taken++) {
+    for (u64 taken = 0, next = ROUND, widened = 0; met && spent && taken + compared / STEP < steps; taken++) {
         if (taken >= next) {
             if (found < ROUND / 200 && !widen(widened++) && found < 4) break;
             found = 0, next += ROUND;

@@ -56,8 +56,9 @@ class Roamer:
         size = max(1, -(-number // 8))
         room = ctypes.create_string_buffer(size * count)
         self._library.gather(states, number, first, count, room, size)
-        rows = memoryview(room)
-        return [int.from_bytes(rows[i * size : (i + 1) * size], "little") for i in range(count)]
+        whole, none = memoryview(room), bytes(size)
+        rows = (bytes(whole[i * size : (i + 1) * size]) for i in range(count))
+        return [0 if row == none else int.from_bytes(row, "little") for row in rows]
 
 
 def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
