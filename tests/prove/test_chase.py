@@ -27,6 +27,7 @@ from accordant.model.term import (
 from accordant.prove.assumed import work_of
 from accordant.prove.chase import Chase, Result
 from accordant.prove.facts import prove_facts
+from accordant.prove.frugal import FrugalChase, TightChase
 from accordant.prove.obligations import Obligations, Task, hypothesis, total_digest
 from accordant.prove.rules import Signature
 from accordant.prove.translate import Translator
@@ -64,13 +65,14 @@ def formula(chance: random.Random, bound: Sequence[Var], depth: int) -> Term:
     return chance.choice([conjunction((one, other)), disjunction((one, other)), Iff(one, other)])
 
 
-def test_random_formulas_are_what_the_solver_and_the_evaluator_say() -> None:
+@pytest.mark.parametrize("kind", [Chase, FrugalChase, TightChase])
+def test_random_formulas_are_what_the_solver_and_the_evaluator_say(kind: type[Chase]) -> None:
     chance, answers = random.Random(1), Counter[str]()
     signature, translator = Signature((RED, NEAR, MATE, ONE), (), {}), Translator({})
     for _ in range(80):
         formulas = [formula(chance, (), 4) for _ in range(2)]
         given = {hypothesis("", one, {}): one for one in formulas}
-        result = Chase(signature, (), [(one, 1) for one in given]).run(math.inf, work=2_000)
+        result = kind(signature, (), [(one, 1) for one in given]).run(math.inf, work=2_000)
         answers[result.status] += 1
         if result.status == "unsat":
             solver = z3.SimpleSolver(ctx=translator.context)
@@ -80,6 +82,21 @@ def test_random_formulas_are_what_the_solver_and_the_evaluator_say() -> None:
             assert result.last is not None
             assert evaluate(conjunction(formulas), result.last.state, {})
     assert min(answers["sat"], answers["unsat"]) > 15
+
+
+def test_a_frugal_chase_takes_as_many_elements_as_it_must() -> None:
+    """Each thing is near another, which is not near it: no fewer than three will do."""
+    x, y = Var("x", THING), Var("y", THING)
+    one_way = conjunction((Apply(NEAR, (x, y)), negation(Apply(NEAR, (y, x)))))
+    each = Quantified("forall", (x,), Quantified("exists", (y,), one_way))
+    question = Signature((RED, NEAR), (), {}), [Apply(RED, (x,))], [(hypothesis("", each, {}), 1)]
+    assert Chase(*question).run(math.inf).status == "horizon"
+    frugal = FrugalChase(*question)
+    assert frugal.run(math.inf, work=3).status == "unknown"
+    result = frugal.run(math.inf)
+    assert result.status == "sat"
+    assert result.last is not None
+    assert len(result.last.state.carriers[THING]) == 3
 
 
 def chased(path: str) -> tuple[Obligations, list[tuple[Task, Result]]]:

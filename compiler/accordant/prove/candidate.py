@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from fractions import Fraction
+from functools import cached_property
 from itertools import product
 from typing import Any, NamedTuple
 
@@ -45,7 +46,8 @@ class Candidate:
         self.terms = len(constants)
         """About how many the solver has looked at."""
         self._constants(constants)
-        tables = dict(self._tables())
+        tables = self.tables = dict(self._tables())
+        """The rows that the solver has decided on: those of functions, and the true ones."""
         while sum(self._name_values(symbol, table) for symbol, table in tables.items()):
             pass
         for sort, known in self.names.items():
@@ -57,6 +59,14 @@ class Candidate:
         if name.symbol is not None:
             return self.state.functions[name.symbol][tuple(map(self.value, name.arguments))]
         return self._values.get(name.text, self.state.carriers[name.sort][0])
+
+    @cached_property
+    def aside(self) -> frozenset[Name]:
+        """The ordered values that are only compared with others, and are in no row of the state."""
+        rows = ((s, row) for s, table in self.tables.items() if s.mutable for row in table)
+        used = {pair for symbol, row in rows for pair in zip(symbol.arguments, row, strict=True)}
+        ordered = (pair for sort in self._signature.orders for pair in self.names[sort].items())
+        return frozenset(name for value, name in ordered if (name.sort, value) not in used)
 
     def _completed(self, tables: Mapping[Symbol, Mapping[Row, Value]]) -> Structure:
         signature = self._signature

@@ -63,7 +63,12 @@ _NEW = 10
 _LATER, _LAST = 2, 6
 """By how many ranks later comes what brings new elements; the rank of there being next values."""
 
-_BUDGET = 2_000_000
+_ASIDE = 6
+"""By how many ranks later comes what is said of a value that is in no row. Of a log it matters what
+is at the places that a step reads, and seldom what is at its end (Bradley, Manna and Sipma, What's
+Decidable About Arrays?, 2006)."""
+
+_BUDGET = 600_000
 """Steps that the solver may take for one model."""
 
 _ELEMENTS = 120
@@ -102,6 +107,12 @@ class _Instance(NamedTuple):
     active: _Active
     terms: tuple[Name, ...]
     depth: int
+    delay: int
+
+    @property
+    def distance(self) -> tuple[int, int, list[str]]:
+        terms = self.terms
+        return self.delay + self.depth, sum(n.depth for n in terms), [n.text for n in terms]
 
     @property
     def key(self) -> tuple[object, ...]:
@@ -109,7 +120,8 @@ class _Instance(NamedTuple):
 
     @property
     def turn(self) -> int:
-        return self.active.rank + max(0, self.depth - _LATER * (not self.active.rule.witnesses))
+        far = max(0, self.depth - _LATER * (not self.active.rule.witnesses))
+        return self.active.rank + self.delay + far
 
 
 class Chase:
@@ -134,7 +146,9 @@ class Chase:
         self._solver = z3.SimpleSolver(ctx=z3.Context())
         self._solver.set("random_seed", seed, "rlimit", _BUDGET, "arith.solver", 2)
         self._looked = 0  # at how many rules and broken instances
+        self._terms, self._hopeless = 0, False
         self._numbers = count()
+        self._last: Candidate | None = None
         self._constants: dict[str, Name] = {}
         self._active: list[_Active] = []
         self._made: set[tuple[object, ...]] = set()
@@ -166,18 +180,25 @@ class Chase:
             self._active.append(_Active(part, atom, (), rank + later, reach))
 
     def run(self, deadline: float, horizon: int = HORIZON, work: int = WORK) -> Result:
-        """Add instances until the question is settled, or until `deadline` (`time.monotonic`)."""
-        while work > self._steps // _STEPS + self._looked // _LOOKED:
+        """Add instances until the question is settled, or until `deadline` (`time.monotonic`).
+
+        After `unknown` it may be run again, and goes on until all runs have taken `work`.
+        """
+        while (
+            not self._hopeless
+            and work > self._terms + self._steps // _STEPS + self._looked // _LOOKED
+        ):
             answer = self._check() if time.monotonic() < deadline else z3.Z3_L_UNDEF
             if answer == z3.Z3_L_FALSE:
-                atoms = (atom.decl().name() for atom in self._solver.unsat_core())
-                return self._proof({self._digests[atom] for atom in atoms})
+                return self._proof({self._digests[atom] for atom in self._core()})
             if answer != z3.Z3_L_TRUE:
+                self._hopeless = True
                 break
-            last = Candidate(self._signature, model_of(self._solver), self._constants)
+            last = self._last = Candidate(self._signature, model_of(self._solver), self._constants)
             if sum(map(len, last.names.values())) > _ELEMENTS:
+                self._hopeless = True
                 break
-            work -= last.terms
+            self._terms += last.terms
             due, broken = self._due(last, horizon)
             if not due:
                 return Result("horizon" if broken else "sat", last=last, constants=self._free)
@@ -241,23 +262,34 @@ class Chase:
         """Return the nearest instances of a rule that are false in a model."""
         if active.atom not in model.true and active.atom not in self._digests:
             return []
-        rows = [*islice(breaking(active.rule)(model.state, *map(model.value, active.given)), _SEEN)]
+        given = tuple(map(model.value, active.given))
+        rows = {*islice(breaking(active.rule)(model.state, *given), _SEEN)}
         self._looked += 1 + len(rows)
         if not rows:
             return []
         columns = [model.names[variable.sort] for variable in active.rule.variables]
-        named = {tuple(map(dict.__getitem__, columns, row)) for row in rows}
-        nearest = sorted(
-            named, key=lambda row: (_depth(row), sum(n.depth for n in row), [n.text for n in row])
+        found = []
+        for row in rows:
+            terms = tuple(map(dict.__getitem__, columns, row))
+            depth, delay = _depth((*active.given, *terms)), 0
+            if active.rank and active.rule.of_state:
+                delay = _ASIDE * (not model.aside.isdisjoint(terms))
+                delay += _LATER * (1 + depth) * self._reads_more(active.rule, given + row, model)
+            found.append(_Instance(active, terms, depth, delay))
+        return sorted(found, key=attrgetter("distance"))[:_TAKEN]
+
+    def _reads_more(self, rule: Rule, row: Row, model: Candidate) -> bool:
+        """Whether an instance asks for a value of a function that nothing has asked for yet."""
+        return any(
+            tuple(row[place] for place in places) not in model.tables.get(symbol, ())
+            for symbol, places in rule.reads
         )
-        return [_Instance(active, row, _depth((*active.given, *row))) for row in nearest[:_TAKEN]]
 
     def _add(self, active: _Active, terms: Sequence[Name], depth: int) -> None:
         """Add an instance. The solver hears of a hypothesis with the first one."""
         rule = active.rule
         if active.atom in self._digests and active.atom not in self._assumed:
-            self._text.append(f"(declare-const {active.atom} Bool)")
-            self._assumed[active.atom] = z3.Bool(active.atom, self._solver.ctx)
+            self._assume(active.atom)
         self.instances[self._digests.get(active.atom, "")] += bool(terms)
         names = dict(zip((*rule.given, *rule.variables), (*active.given, *terms), strict=True))
         names |= {variable: self._new(variable, depth) for variable in rule.witnesses}
@@ -267,6 +299,14 @@ class Chase:
             self._active.append(_Active(inner, atom, tuple(names[v] for v in inner.given)))
         text = rule.text.format(*[name.text for name in names.values()], atoms=atoms)
         self._text.append(f"(assert (=> {active.atom} {text}))")
+
+    def _assume(self, atom: str) -> None:
+        self._text.append(f"(declare-const {atom} Bool)")
+        self._assumed[atom] = z3.Bool(atom, self._solver.ctx)
+
+    def _core(self) -> list[str]:
+        """Return the assumed atoms that the last `unsat` has needed."""
+        return [atom.decl().name() for atom in self._solver.unsat_core()]
 
     def _new(self, variable: Var, depth: int) -> Name:
         return self._declare(Name(depth, f"c{next(self._numbers)}", variable.sort))

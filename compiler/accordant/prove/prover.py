@@ -62,6 +62,7 @@ from accordant.model.term import (
 )
 from accordant.prove.chase import HORIZON, WORK, Chase
 from accordant.prove.fragment import adds_no_cycle, alternations, functions
+from accordant.prove.frugal import FrugalChase
 from accordant.prove.memory import keep_memory
 from accordant.prove.obligations import Hypothesis, Task, opened, total_digest
 from accordant.prove.rules import Signature
@@ -114,6 +115,7 @@ class _Attempt:
     owners: bool = False  # totality for the nodes that rigid functions give of constants, too
     further: tuple[Term, ...] = ()  # the task's formulas with more constants; values have next ones
     horizon: int = 0  # if not 0, `chase` makes the instances, and the budget is its work
+    kind: type[Chase] = Chase
 
 
 def _total(symbol: Symbol) -> Term:
@@ -225,6 +227,9 @@ class Prover:
                 _Attempt(slice_, whole, False, _GLANCE, seed),
                 _Attempt(near_, False, False, _MATCHING, seed, "both ways"),
                 _Attempt(everything, True, True, WORK // 10, seed, horizon=HORIZON),
+                _Attempt(
+                    everything, True, True, WORK // 5, seed, horizon=HORIZON, kind=FrugalChase
+                ),
                 _Attempt(slice_, False, False, _MATCHING, seed, "both ways"),
                 _Attempt(near_, False, True, _MATCHING, seed, "both ways"),
                 _Attempt(everything, False, False, _MATCHING, seed, "forward"),
@@ -261,6 +266,9 @@ class Prover:
                 ]
             if _action(task) in self._total:
                 longer.sort(key=lambda attempt: not attempt.totality)
+            yield _Attempt(
+                everything, True, True, 2 * WORK, seed + 1, horizon=HORIZON, kind=FrugalChase
+            )
             yield from longer
         if effort in ("short", "on to short"):
             return
@@ -268,6 +276,9 @@ class Prover:
             budget = _BUDGET * 2**round_
             seed = self._seed + 2 + round_
             yield _Attempt(everything, True, True, WORK * 2**round_, seed, horizon=HORIZON + round_)
+            yield _Attempt(
+                everything, True, True, WORK * 2**round_, seed, horizon=HORIZON, kind=FrugalChase
+            )
             yield _Attempt(slice_, whole, False, budget, seed)
             yield _Attempt(everything, False, True, budget, seed, "both ways")
             if not whole:
@@ -378,7 +389,7 @@ class Prover:
         self, task: Task, attempt: _Attempt, seconds: float
     ) -> tuple[Any, frozenset[str], str]:
         ranked = [(h, int(h.name != task.obligation.name)) for h in attempt.hypotheses]
-        chase = Chase(self._signature, task.formulas, ranked, attempt.seed)
+        chase = attempt.kind(self._signature, task.formulas, ranked, attempt.seed)
         result = chase.run(time.monotonic() + seconds, attempt.horizon, attempt.budget)
         self._chased(chase)
         answer = {"unsat": z3.unsat, "sat": z3.sat}.get(result.status, z3.unknown)

@@ -49,7 +49,8 @@ class Rule:
     """That `body` holds for all `variables`; those that are `given` are bound outside of it.
 
     `text` is the body with a place for a term of each of `given`, `variables` and `witnesses`, in
-    this order, and for each of the `atoms` of the `inner` rules.
+    this order, and for each of the `atoms` of the `inner` rules. It `reads` functions of the state
+    at some of these places.
     """
 
     given: tuple[Var, ...]
@@ -58,6 +59,8 @@ class Rule:
     text: str = ""
     witnesses: list[Var] = field(default_factory=list)
     inner: list[Rule] = field(default_factory=list)
+    reads: set[tuple[Symbol, tuple[int, ...]]] = field(default_factory=set)
+    of_state: bool = False
 
 
 class Signature:
@@ -155,6 +158,10 @@ class Signature:
             case Element():
                 return self.element(term)
             case Apply(symbol=symbol, arguments=arguments):
+                places: tuple[Term, ...] = (*rule.given, *rule.variables)
+                rule.of_state |= symbol.mutable
+                if symbol.mutable and symbol.result != BOOL and {*arguments} <= {*places}:
+                    rule.reads.add((symbol, tuple(map(places.index, arguments))))
                 return call(
                     "<" if symbol in self.orders.values() else self.names[symbol], *arguments
                 )
