@@ -1,13 +1,44 @@
-"""The layout of found invariants."""
+"""Found invariants as text: it says what the lemmas say, and is laid out to be read."""
 
 from __future__ import annotations
 
-from accordant.infer.declare import _folded
+import pytest
+import z3
+from accordant.command.found import extended
+from accordant.infer.declaration import Declaration
+from accordant.infer.declare import _folded, declarations
+from accordant.infer.meaning import meanings
+from accordant.infer.words import vocabulary
+from accordant.model.forms import members
+from accordant.model.term import conjunction
+from accordant.prove.translate import Translator
+
+from tests.compiling import compile_spec
+from tests.infer.specimens import random_lemmas
 
 
-def test_a_long_line_is_broken_before_its_weakest_connective() -> None:
-    given = "            implies (forall t: Replica: t in Master.chain"
-    then = "implies Master.place[t] <= Master.place[r] or Master.place[s] <= Master.place[t])"
+@pytest.mark.parametrize("name", ["three_phase_commit", "primary_backup"])
+def test_lemmas_that_are_said_together_say_no_more_and_no_less(name: str) -> None:
+    one = compile_spec(f"specs/{name}.accord")
+    words = [word for word in vocabulary(one.model) if word.kind != "whole"]
+    groups = [m.lemmas for m in meanings(random_lemmas(words, 150)) if len(m.lemmas) > 1]
+    assert len(groups) > 10
+    said: list[Declaration] = []
+    for lemmas in groups:
+        said += declarations(one.model, lemmas, [declaration.name for declaration in said])
+    model = extended(one, said).model
+    translator = Translator(members(model))
+    for lemmas, property_ in zip(groups, model.properties[-len(said) :], strict=True):
+        solver = z3.SimpleSolver(ctx=translator.context)
+        solver.add([translator.term(a.formula) for a in model.axioms if a.origin == "single"])
+        together = conjunction(lemma.formula for lemma in lemmas)
+        solver.add(translator.term(together) != translator.term(property_.formula))
+        assert solver.check() == z3.unsat, said[groups.index(lemmas)].text
+
+
+def test_a_long_line_is_broken_after_a_quantifier() -> None:
+    given = "            implies (forall t: Replica:"
+    then = "t in Master.chain implies Master.place[t] <= Master.place[r] or t.ready)"
     assert _folded(f"{given} {then}").splitlines() == [given, " " * 16 + then]
 
 

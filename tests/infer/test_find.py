@@ -62,7 +62,7 @@ def test_what_is_never_so_again_is_a_reachable_state(native: bool) -> None:
 
 def test_invariants_are_merged_and_called_by_what_they_say() -> None:
     (one,) = found(TICKETS).invariants
-    assert one.name in ("ask_at_most_highest", "ask_is_own")
+    assert one.name == "what_ask_means"
     given, then = one.text.strip().splitlines()[-1].strip().split(" implies ")
     assert given == "sent Ask(t) from p"
     assert {*then.split(" and ")} == {"t.owner = p", "t <= p.highest"}
@@ -74,7 +74,7 @@ def test_nothing_leans_on_there_being_finitely_many_nodes() -> None:
 
 def test_when_time_runs_out_what_holds_is_told_and_what_is_open() -> None:
     def late(text: str) -> None:
-        if text.startswith("1 invariants found"):
+        if text.endswith(", 1 steps excluded"):
             raise OutOfTime
 
     result = find(registration(), Options(seconds=600.0, states=500), late)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.infer import greater, sizes
+from accordant.infer import instances, sizes
 from accordant.infer.evidence import Evidence
 from accordant.infer.guesses import Guesses
 from accordant.infer.proof import Proofs
@@ -42,7 +42,7 @@ def test_it_goes_on_in_an_instance_that_shows_what_is_missing() -> None:
 def test_the_provers_step_does_where_greater_instances_take_too_long(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(greater, "_SECONDS", 0.0)
+    monkeypatch.setattr(instances, "_SECONDS", 0.0)
     search, _ = begun(FEW)
     assert search.run() is None
     assert search.steps.transition.scope.size("Applicant") == 2

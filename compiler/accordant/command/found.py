@@ -7,8 +7,11 @@ any other, so nothing that finding has done is trusted.
 from __future__ import annotations
 
 import hashlib
+import os
+import re
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -17,7 +20,7 @@ from msgspec import structs
 from accordant.cache import Cache
 from accordant.command.front import Compiled, compile_source
 from accordant.deadline import Deadline
-from accordant.diagnostics import Source
+from accordant.diagnostics import Source, SpecError
 from accordant.explore.beside import Beside
 from accordant.infer.declaration import Declaration
 from accordant.model.system import Model
@@ -40,7 +43,10 @@ if TYPE_CHECKING:
 _MEANING = "1"
 """The version of what is kept: change it when other invariants would be found."""
 
-INFER_SECONDS = 60.0
+_ONE = r"(#[^\r\n]*\n)?(invariant|fact) {name}:[^\r\n]*\n( [^\r\n]*\n)*"
+"""One declaration, and nothing else."""
+
+INFER_SECONDS = 240.0
 """Seconds for which invariants are looked for if nobody says how long."""
 
 _GLANCE = 2.0
@@ -56,7 +62,13 @@ def text_of(invariants: Sequence[Declaration]) -> str:
 
 
 def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
-    """Return the spec as it is with some invariants more; these have no place in its file."""
+    """Return the spec as it is with some invariants more; these have no place in its file.
+
+    Raises `ValueError` unless each is one invariant or fact: other text could change its claims.
+    """
+    for declaration in invariants:
+        if not re.fullmatch(_ONE.format(name=re.escape(declaration.name)), declaration.text):
+            raise ValueError(f"{declaration.name} is not one invariant")
     text = f"{one.source.text.rstrip()}\n\n{text_of(invariants)}"
     more = compile_source(Source(one.source.path, text))
     names = {declaration.name for declaration in invariants}
@@ -71,12 +83,14 @@ def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
 # --- what is remembered -------------------------------------------------------------------------
 
 
-def remembered(model: Model, cache: Cache | None) -> tuple[Declaration, ...]:
-    """Return the invariants that were found for a model before."""
-    for entries in () if cache is None else cache.near(_key(model)):
-        parts = sorted(entry.split("/", 2) for entry in entries)
-        if all(len(part) == 3 for part in parts):
-            return tuple(Declaration(name, text) for _, name, text in parts)
+def remembered(one: Compiled, cache: Cache | None) -> tuple[Declaration, ...]:
+    """Return the invariants that were found for a spec before, if it compiles with them."""
+    for entries in () if cache is None else cache.near(_key(one.model)):
+        with suppress(ValueError, SpecError):
+            parts = sorted(entry.split("/", 2) for entry in entries)
+            found = tuple(Declaration(name, text) for _, name, text in parts)
+            extended(one, found)
+            return found
     return ()
 
 
@@ -123,7 +137,7 @@ def _verify_with_found(
 ) -> Report:
     if options.only or not any(p.kind == "safety" for p in one.model.properties):
         return verify(one.model, options, progress, tell)
-    known = remembered(one.model, options.cache) if seconds >= _LEAST else ()
+    known = remembered(one, options.cache) if seconds >= _LEAST else ()
     if known:
         report = _verify_with(one, known, options, progress)
         if _is_proved(report):
@@ -152,11 +166,35 @@ def _verify_with_found(
                     return _told(complete, tell, waiting.told)
             if found is not None:
                 inferred = Inferred((), tuple(notes(one, found)))
+                report = _with_some_proved(one, found, report, options, progress)
                 progress(0, 1, "an execution that breaks what is not proved")
                 search.wait(until.remaining)
             report = _with_answers(report, search.answers)
         inferred = Inferred() if report.status == "refuted" else inferred
     return _told(structs.replace(report, inferred=inferred), tell, waiting.told)
+
+
+def _with_some_proved(
+    one: Compiled, found: Found, report: Report, options: VerifyOptions, progress: Progress
+) -> Report:
+    """Return a report in which is proved what found invariants suffice for, if not for all."""
+    names = {r.property.name for r in report.properties if r.status == "unknown"} & {*found.proved}
+    if not names:
+        return report
+    chosen = replace(options, only=tuple(sorted(names)), search=False, instances=False)
+    some = _verify_with(one, found.invariants, chosen, progress)
+    proved = {r.property.name: r for r in some.properties if r.status == "proved"}
+    names &= proved.keys()
+    return structs.replace(
+        report,
+        properties=tuple(
+            proved[r.property.name] if r.property.name in names else r for r in report.properties
+        ),
+        obligations=(
+            *(result for result in report.obligations if result.obligation.name not in names),
+            *(result for result in some.obligations if result.obligation.name in names),
+        ),
+    )
 
 
 def _is_proved(report: Report) -> bool:
@@ -228,9 +266,11 @@ def _find(one: Compiled, options: VerifyOptions, progress: Progress, seconds: fl
     from accordant.infer.find import Options
     from accordant.infer.rivals import find_with_rivals
 
-    chosen = Options(seconds, options.seed, options.jobs, options.cache)
-    others = options.jobs - 2  # one more looks for executions
-    return find_with_rivals(one.model, chosen, others, lambda text: progress(0, 1, text))
+    name = os.path.abspath(one.source.path)
+    chosen = Options(seconds, options.seed, options.jobs, options.cache, name=name)
+    # One processor looks for executions; if there is no further one, a rival waits for it.
+    others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
+    return find_with_rivals(one.model, chosen, others, lambda text: progress(0, 1, text), busy)
 
 
 def _verify_with(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
@@ -19,6 +20,7 @@ from accordant.infer.declaration import Declaration
 from accordant.infer.find import Found, Options
 from accordant.infer.rivals import find_with_rivals
 from accordant.prove.verify import VerifyOptions, verify
+from accordant.verdict import FactProved
 
 PROVED, UNKNOWN = 0, 3
 
@@ -27,19 +29,20 @@ def run(options: argparse.Namespace) -> int:
     """Print invariants with which the spec is proved, or what is in the way; 3 if it is not."""
     one = compile_file(options.file)
     cache = None if options.no_cache else Cache(default_directory())
+    name = os.path.abspath(one.source.path)
     with interruptible(), progress(one.model.name, enabled=not options.json) as advance:
-        known = remembered(one.model, cache)
+        known = remembered(one, cache)
         if known:
             found = Found(known, True)
         else:
             found = find_with_rivals(
                 one.model,
-                Options(options.time, options.seed, options.jobs, cache),
+                Options(options.time, options.seed, options.jobs, cache, name=name),
                 options.jobs - 1,
                 lambda text: advance(0, 1, text),
             )
-        if found.complete and not _is_proved(extended(one, found.invariants), options, cache):
-            found = Found(found.invariants, False, "the prover does not prove them again")
+        if found.complete and (why := _objection(extended(one, found.invariants), options, cache)):
+            found = Found(found.invariants, False, why)
         if found.complete:
             keep(one.model, found.invariants, cache)
     if options.json:
@@ -57,12 +60,19 @@ def run(options: argparse.Namespace) -> int:
     return PROVED if found.complete else UNKNOWN
 
 
-def _is_proved(one: Compiled, options: argparse.Namespace, cache: Cache | None) -> bool:
-    """Whether the ordinary verifier proves all properties, without a look at executions."""
+def _objection(one: Compiled, options: argparse.Namespace, cache: Cache | None) -> str | None:
+    """Return why the ordinary verifier does not prove a spec, without a look at executions."""
     chosen = VerifyOptions(
         timeout=options.time, jobs=options.jobs, cache=cache, search=False, instances=False
     )
-    return all(result.status == "proved" for result in verify(one.model, chosen).properties)
+    report = verify(one.model, chosen)
+    if any(result.status != "proved" for result in report.properties):
+        return "the prover does not prove them again"
+    faults = [
+        f"{f.name} is not proved" for f in report.facts if not isinstance(f.verdict, FactProved)
+    ]
+    faults += [finding.message for finding in report.findings if finding.severity == "error"]
+    return f"{faults[0]} (`accordant verify` says more)" if faults else None
 
 
 # --- what is printed ----------------------------------------------------------------------------

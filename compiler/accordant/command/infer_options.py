@@ -57,7 +57,8 @@ def add_inference(parser: argparse.ArgumentParser, seconds: Callable[[str], floa
         "--infer-time",
         type=seconds,
         metavar="SECONDS",
-        help="look so long for the invariants that a proof lacks (default: as long as --search)",
+        help="look so long for the invariants that a proof lacks"
+        " (default 240; as long as --search if that is below 60 or above 240)",
     )
     parser.add_argument(
         "--no-infer", action="store_true", help="look for no invariants that are not in the spec"

@@ -19,7 +19,7 @@ from accordant.cache import Cache, default_directory
 from accordant.command.console import color, progress
 from accordant.command.delays import with_delays
 from accordant.command.executions import save_executions
-from accordant.command.found import verify_with_found
+from accordant.command.found import INFER_SECONDS, verify_with_found
 from accordant.command.front import Compiled, compile_file
 from accordant.command.interrupts import interruptible
 from accordant.command.mistakes import UsageError
@@ -242,7 +242,9 @@ def _reported(one: Compiled, options: argparse.Namespace, told: list[Result]) ->
 def _infer_seconds(options: argparse.Namespace) -> float:
     if options.no_infer:
         return 0.0
-    seconds: float = options.search if options.infer_time is None else options.infer_time
+    hurried = options.search < VerifyOptions().search_seconds
+    usual = options.search if hurried else max(options.search, INFER_SECONDS)
+    seconds: float = usual if options.infer_time is None else options.infer_time
     return seconds
 
 

@@ -11,6 +11,8 @@ import random
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
+from operator import is_
 from re import finditer
 from typing import TypeVar
 
@@ -168,6 +170,7 @@ class Evidence:
                     starts = starts.joined(known.states.chosen(near))
             count = effort * pool.common.states.count // _HUNT + 1
             if self._learn(pool, starts.roam(_ON, 3, count, self._seed), [lemma]):
+                self._pools.sort(key=partial(is_, pool))  # the next hunt begins there
                 return True
         return False
 

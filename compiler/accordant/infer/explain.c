@@ -310,6 +310,12 @@ static void greedily(Finder *f, long effort) {
     if (f->best.count) polish(f);
 }
 
+/* Say the best explanation in the numbers of the caller. */
+static void tell(const Finder *f, Guess *found) {
+    *found = f->best;
+    for (int i = 0; i < found->count; i++) found->fact[i] = f->fact[found->fact[i]].number;
+}
+
 /* Find the cheapest facts that are in none of the tables together and cost less than `most`. What they
    may cost is raised step by step, since most sets cost more (iterative deepening: Korf, 1985). If that
    takes more than `effort`, and any cost will do, others are found. */
@@ -323,7 +329,42 @@ int explain(Finder *f, Table **tables, int count, int most, long effort, Guess *
     }
     int late = f->effort < 0;
     if (late && most == NOTHING) greedily(f, effort);
-    *found = f->best;
-    for (int i = 0; i < found->count; i++) found->fact[i] = f->fact[found->fact[i]].number;
+    tell(f, found);
     return found->count ? FOUND : f->end != FOUND ? f->end : late ? TOO_MANY : NONE;
+}
+
+/* Put into `to` the facts that do as well in place of the one with this `number` in the last explanation,
+   speak of no further element and cost so much `more` at most; return how many, `room` at most. */
+int instead(Finder *f, Table **tables, int count, int number, int more, int *to, int room) {
+    Guess guess = {0};
+    u64 elements = 0, open[WORDS];
+    int found = 0;
+    f->table = tables, f->tables = count;
+    for (int i = 0; i < f->best.count; i++) {
+        const Fact *x = f->fact + f->best.fact[i];
+        elements |= x->mentions;
+        if (x->number == number) more += x->cost;
+        else guess.fact[guess.count++] = f->best.fact[i];
+    }
+    if (++guess.count != f->best.count) return 0;
+    for (int i = 0; i < f->facts && f->fact[i].cost <= more && found < room && f->end == FOUND; i++) {
+        if (f->fact[i].banned || f->fact[i].number == number || f->fact[i].mentions & ~elements) continue;
+        guess.fact[guess.count - 1] = i;
+        if (open_rows(f, &guess, open) < 0 && idle(f, &guess) < 0 && !met(f, &guess)) to[found++] = f->fact[i].number;
+    }
+    return found;
+}
+
+/* Make an explanation cheaper that was `found` at other costs. It stays if one of its facts is not there. */
+void cheapen(Finder *f, Table **tables, int count, long effort, Guess *found) {
+    u64 elements = f->best.count = f->best.price = 0;
+    f->table = tables, f->tables = count, f->effort = effort;
+    for (int i = 0; i < f->facts; i++)
+        for (int k = 0; k < found->count; k++) {
+            if (f->fact[i].number != found->fact[k]) continue;
+            f->best.fact[f->best.count++] = i;
+            f->best.price += price_with(f, f->fact + i, elements), elements |= f->fact[i].mentions;
+        }
+    if (f->best.count == found->count) polish(f), tell(f, found);
+    else f->best.count = 0;
 }

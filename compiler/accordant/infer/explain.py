@@ -12,6 +12,7 @@ import random
 from abc import ABC, abstractmethod
 from array import array
 from collections.abc import Sequence
+from copy import copy
 from dataclasses import dataclass
 from typing import Final
 
@@ -26,6 +27,9 @@ _ELEMENT = 2
 
 _EFFORT = 20_000_000
 """Facts that the search for a hitting set may try."""
+
+_OTHERS = 12
+"""Facts at most that are named in place of one."""
 
 ANY_COST: Final = 1 << 30
 _LITERALS, _TOO_MANY = 12, 2
@@ -52,6 +56,10 @@ class Finder(ABC):
         self.facts = facts
         self._chance = random.Random(seed)
 
+    def another(self) -> Finder:
+        """Return a finder of the same facts, to be asked beside this one."""
+        return copy(self)
+
     @abstractmethod
     def ask(self, truth: bytes, cost: array[int]) -> None:
         """Begin with another state: of each fact whether it holds there, and what it costs."""
@@ -68,6 +76,20 @@ class Finder(ABC):
 
         `patience`: how many times the usual effort to make.
         """
+
+    def instead(self, tables: Sequence[Table], fact: int, more: int) -> list[int]:
+        """Return some facts that do as well in place of one of the last explanation.
+
+        They cost so much `more` at most. Without C it takes too long to find any.
+        """
+        return []
+
+    def cheapened(self, tables: Sequence[Table], found: Explanation) -> Explanation:
+        """Return an explanation from other costs, with cheaper facts in place of a few of its own.
+
+        Without C it stays as it is.
+        """
+        return found
 
 
 def finder(facts: Facts, seed: int) -> Finder:
@@ -97,6 +119,11 @@ class _CompiledFinder(Finder):
             for places in (word.pins(False), word.pins(True), word.ties)
         )
 
+    def another(self) -> Finder:
+        other = copy(self)
+        other._finder = None
+        return other
+
     def __del__(self) -> None:
         self._close()
 
@@ -125,13 +152,29 @@ class _CompiledFinder(Finder):
     def next(
         self, tables: Sequence[Table], most: int = ANY_COST, patience: float = 1
     ) -> Explanation | None:
-        opened = [table.address for table in tables if isinstance(table, CompiledTable)]
-        given, guess = (ctypes.c_void_p * len(opened))(*opened), (ctypes.c_int * (2 + _LITERALS))()
+        given, guess = _addresses(tables), (ctypes.c_int * (2 + _LITERALS))()
         effort = int(patience * _EFFORT)
         answer = self._library.explain(self._finder, given, len(given), most, effort, guess)
         self.gave_up = answer == _TOO_MANY
         count, price, *found = guess
         return Explanation(tuple(sorted(found[:count])), price) if count else None
+
+    def instead(self, tables: Sequence[Table], fact: int, more: int) -> list[int]:
+        given, found = _addresses(tables), (ctypes.c_int * _OTHERS)()
+        count = self._library.instead(self._finder, given, len(given), fact, more, found, _OTHERS)
+        return [*found][:count]
+
+    def cheapened(self, tables: Sequence[Table], found: Explanation) -> Explanation:
+        given = _addresses(tables)
+        guess = (ctypes.c_int * (2 + _LITERALS))(len(found.facts), found.price, *found.facts)
+        self._library.cheapen(self._finder, given, len(given), _EFFORT, guess)
+        count, price, *facts = guess
+        return Explanation(tuple(sorted(facts[:count])), price)
+
+
+def _addresses(tables: Sequence[Table]) -> ctypes.Array[ctypes.c_void_p]:
+    opened = [table.address for table in tables if isinstance(table, CompiledTable)]
+    return (ctypes.c_void_p * len(opened))(*opened)
 
 
 class _PlainFinder(Finder):

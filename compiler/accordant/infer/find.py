@@ -26,10 +26,12 @@ from accordant.infer.declaration import Declaration
 from accordant.infer.declare import declarations
 from accordant.infer.evidence import Evidence
 from accordant.infer.lemma import Lemma
+from accordant.infer.memory import recall, remember
 from accordant.infer.proof import Proofs
 from accordant.infer.quorum_facts import missing_facts
 from accordant.infer.search import FEWER_SECONDS, Search, Stuck
 from accordant.infer.steps import Steps
+from accordant.infer.word import Word
 from accordant.infer.words import vocabulary
 from accordant.model.system import Model
 from accordant.prove.facts import prove_facts
@@ -39,6 +41,9 @@ from accordant.verdict import Counterexample
 _AGAIN = 2
 """How often a search may come to a state that it can't exclude, and begin again."""
 
+_INAPT = 24
+"""What a word costs more that does not behave as it is meant to."""
+
 _LAST_SECONDS = 10.0
 """Seconds for the proof of what is told of a search that did not succeed."""
 
@@ -47,7 +52,8 @@ _LAST_SECONDS = 10.0
 class Options:
     """How to look. `seconds` in all; `states` to sample of each instance.
 
-    `native`: whether instances may be compiled.
+    `native`: whether instances may be compiled. `name`: under which the `cache` has the lemmas of
+    the last search, if this one is to begin with them.
     """
 
     seconds: float = 120.0
@@ -56,6 +62,7 @@ class Options:
     cache: Cache | None = None
     states: int = 30_000
     native: bool = True
+    name: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,6 +72,7 @@ class Found:
     `complete`: the prover has shown all properties with these `invariants`, for all sizes.
     Otherwise they are those that hold by themselves, and `reason` says what is in the way: `broken`
     is the name of a claim, `open` a step that breaks it, from a state that nothing excludes.
+    `proved` are the safety properties that they do suffice for.
     """
 
     invariants: tuple[Declaration, ...]
@@ -72,6 +80,7 @@ class Found:
     reason: str = ""
     broken: str = ""
     open: Counterexample | None = None
+    proved: tuple[str, ...] = ()
 
 
 def find(
@@ -91,7 +100,7 @@ class _Finding:
         self, model: Model, scope: Scope, options: Options, progress: Callable[[str], None]
     ) -> None:
         self.scope, self.options, self.progress = scope, options, progress
-        self.deadline = Deadline(options.seconds)
+        self.deadline = Deadline(options.seconds - min(_LAST_SECONDS, options.seconds / 10))
         self.facts = missing_facts(model, options.cache)
         model = structs.replace(model, facts=(*model.facts, *(found.fact for found in self.facts)))
         self.taken = {p.name for p in model.properties} | {f.name for f in model.facts}
@@ -107,13 +116,20 @@ class _Finding:
             return self._partial(
                 "time ran out" if self.deadline.remaining <= 0 else "its states are too large"
             )
+        finally:
+            cache, name = self.options.cache, self.options.name
+            if cache is not None and name and self.search is not None:
+                needed = self.search.argument.needed()
+                remember(cache, name, (claim for claim in needed if isinstance(claim, Lemma)))
 
     def _result(self) -> Found:
         free = sizes.as_proofs_see(self.model, self.scope)
+        small = sizes.affordable(self.model, free)
+        self.words = self._apt(self.words, small)
         evidence = self._evidence(free)
         hopeful = self._is_safe(evidence)
         if hopeful:
-            search, left = self._search(free, evidence), _AGAIN
+            search, left = self._search(small, evidence), _AGAIN
             for seed in count(self.options.seed + 1):
                 stuck = search.run()
                 if stuck is None:
@@ -134,6 +150,16 @@ class _Finding:
         if stuck.found is None:
             return self._partial("the search leads nowhere")
         return self._partial("nothing that the spec's own words can say excludes a state", stuck)
+
+    def _apt(self, words: tuple[Word, ...], scope: Scope) -> tuple[Word, ...]:
+        """Make those words dear which say "it can still happen", and may be so anew."""
+        if not any(word.fading for word in words):
+            return words
+        steps = Steps(self.model, scope, self.deadline)
+        return tuple(
+            structs.replace(w, cost=w.cost + _INAPT) if w.fading and steps.arises(w) else w
+            for w in words
+        )
 
     def _evidence(self, scope: Scope) -> Evidence:
         options = self.options
@@ -159,6 +185,9 @@ class _Finding:
         model = structs.replace(self.model, properties=tuple(kept))
         steps, proofs = Steps(model, scope, self.deadline), Proofs(model, self.deadline)
         self.search = Search(steps, proofs, evidence, self.options.seed, self.progress)
+        if self.options.cache is not None and self.options.name:
+            known = recall(self.options.cache, self.options.name, self.words)
+            self.search.argument.lemmas |= dict.fromkeys(filter(evidence.allows, known))
         return self.search
 
     # --- results ----------------------------------------------------------------------------
@@ -180,17 +209,21 @@ class _Finding:
         model = self.search.steps.model
         actions = tuple(structs.replace(action, assertions=()) for action in model.actions)
         proofs = Proofs(structs.replace(model, actions=actions), Deadline(_LAST_SECONDS))
+        argument = self.search.argument
         own = [p for p in model.properties if p.kind == "invariant"]
-        lemmas = self.search.argument.closed(own)
-        self.progress(f"proving {len(lemmas)} invariants for all sizes")
-        proved = proofs.among([*own, *lemmas], self.search.argument.needs)
+        sure: list[Claim] = [*own, *argument.closed(own)]
+        hoped = [c for c in argument.closed(argument.wanted) if c not in sure]
+        safety = [p for p in model.properties if p.kind == "safety" and p in argument.needs]
+        self.progress(f"proving {len(sure) + len(hoped)} invariants for all sizes")
+        proved = proofs.among(sure, argument.needs)
+        proved = max(proved, proofs.among([*proved, *safety, *hoped], argument.needs), key=len)
         if stuck is None or stuck.found is None or not stuck.found.whole:
             stuck = self._open(model, self.search.argument.wanted, [*proved])
-        said = self._said(proofs, proved)
+        said, names = self._said(proofs, proved), tuple(p.name for p in safety if p in proved)
         if stuck is None or stuck.found is None:
-            return Found(said, False, reason)
+            return Found(said, False, reason, proved=names)
         shown = Counterexample(stuck.found.state, stuck.found.step, None)
-        return Found(said, False, reason, stuck.name, shown)
+        return Found(said, False, reason, stuck.name, shown, names)
 
     def _open(self, model: Model, wanted: list[Claim], proved: list[Claim]) -> Stuck | None:
         """Return a step that breaks what the spec claims, from a state in which all is so."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from array import array
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache
 from operator import add
 
@@ -13,9 +13,10 @@ from accordant.infer.breaks import Break
 from accordant.infer.evidence import Evidence
 from accordant.infer.explain import NEVER, Finder, finder
 from accordant.infer.facts import Facts
+from accordant.infer.general import generalised
 from accordant.infer.lemma import Lemma
 from accordant.infer.looser import Looser
-from accordant.infer.prices import FOCUSES, FOLLOWS, LOOKS, TWICE, Focus, Prices
+from accordant.infer.prices import FOCUSES, FOLLOWS, LOOKS, TWICE, WIDER, Focus, Prices
 from accordant.infer.samples import sample_of
 from accordant.infer.table import ALIKE, HOLDS
 from accordant.model.term import Sort
@@ -63,12 +64,17 @@ class Guesses:
             banned += [
                 i for i, fact in enumerate(by.facts.facts) if asking[fact.word] and not truth[i]
             ]
-        for focus in FOCUSES:
+
+        def ask(whom: Finder, focus: Focus) -> Finder:
             cost = array("i", map(self._prices.of(focus).__getitem__, places))
             for fact in (*by.facts.empty, *banned):
                 cost[fact] = NEVER
-            by.ask(truth, cost)
-            guesses = self._guesses(by, truth, focus, {*known, *self._avoided})
+            whom.ask(truth, cost)
+            return whom
+
+        for focus in FOCUSES:
+            wider = ask(by.another(), WIDER) if focus.beside == NEVER else None
+            guesses = self._guesses(ask(by, focus), wider, truth, focus, {*known, *self._avoided})
             first, self.gave_up = next(guesses, None), by.gave_up
             if first is not None:
                 yield first
@@ -76,7 +82,7 @@ class Guesses:
                 return
 
     def _guesses(
-        self, by: Finder, truth: bytes, focus: Focus, seen: set[object]
+        self, by: Finder, wider: Finder | None, truth: bytes, focus: Focus, seen: set[object]
     ) -> Iterator[Lemma]:
         facts, most, patience = by.facts, focus.most, float(focus.patience)
         for _ in range(_TRIES):
@@ -84,7 +90,11 @@ class Guesses:
             best = by.next(self._evidence.tables, most, patience)
             if best is None:
                 return
-            guess = self._looser.loosened(Lemma.of(facts, best.facts, truth), self._evidence.allows)
+            better = best if wider is None else wider.cheapened(self._evidence.tables, best)
+            general = generalised(self._evidence, wider or by, better.facts, truth)
+            guess = self._lemma(facts, general, truth)
+            if guess in seen and {*general} != {*best.facts}:
+                guess = self._lemma(facts, best.facts, truth)
             if guess not in seen:
                 if patience == focus.patience:
                     most, patience = best.price + _SLACK, 0.1
@@ -92,6 +102,9 @@ class Guesses:
                 yield guess
             changing = [i for i in best.facts if not facts.words[facts.facts[i].word].rigid]
             by.ban(self._chance.choice(changing))
+
+    def _lemma(self, facts: Facts, numbers: Sequence[int], truth: bytes) -> Lemma:
+        return self._looser.loosened(Lemma.of(facts, numbers, truth), self._evidence.allows)
 
     def _new_finder(self, sizes: frozenset[tuple[Sort, int]]) -> tuple[Finder, list[int]]:
         """Return the finder of an instance, and where the prices of each of its facts begin."""

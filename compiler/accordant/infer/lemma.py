@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import combinations
 
@@ -42,7 +42,9 @@ class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
     parts: tuple[Part, ...]
 
     @staticmethod
-    def of(facts: Facts, numbers: Collection[int], truth: Sequence[int]) -> Lemma:
+    def of(
+        facts: Facts, numbers: Collection[int], truth: Sequence[int] | Mapping[int, int]
+    ) -> Lemma:
         """Return the lemma that some facts are never together, each as `truth` has it.
 
         With them come the facts that they need to mean something.

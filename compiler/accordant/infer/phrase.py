@@ -210,7 +210,7 @@ class Phrases:
     ) -> tuple[str, int]:
         strength = AND if both else OR
         found = [self._formula(operand, names, yes) for operand in operands]
-        texts = [text if held > strength else f"({text})" for text, held in found]
+        texts = [text if held >= strength else f"({text})" for text, held in found]
         return (" and " if both else " or ").join(texts), strength
 
     def _equal(self, left: Term, right: Term, names: Names, yes: bool) -> str:

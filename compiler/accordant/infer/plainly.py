@@ -17,6 +17,7 @@ from accordant.model.term import (
     Quantified,
     Term,
     Var,
+    children,
     conjunction,
     disjunction,
     forall,
@@ -49,6 +50,10 @@ def plainly(lemma: Lemma) -> Implication:
                 rest = {other: term for other, term in said.items() if other != part}
                 if rest and name not in free_variables(value):
                     said = {other: instantiate(term, {name: value}) for other, term in rest.items()}
+            case Equal(left=Var() as name, right=Apply(arguments=()) as zero) if part.word.rigid:
+                rest = {other: term for other, term in said.items() if other != part}
+                if rest and all(_only_in_rows(name, term) for term in rest.values()):
+                    said = {other: instantiate(term, {name: zero}) for other, term in rest.items()}
             case _:
                 pass
     best = max(said, key=_as_conclusion)
@@ -60,6 +65,12 @@ def plainly(lemma: Lemma) -> Implication:
     return Implication(
         tuple(order), tuple(terms[part] for part in given), tuple(negation(terms[p]) for p in then)
     )
+
+
+def _only_in_rows(variable: Var, term: Term) -> bool:
+    """Whether a variable is a key or a field wherever it is, so that its type is plain."""
+    row = isinstance(term, Apply) and term.symbol.mutable
+    return all(row if x == variable else _only_in_rows(variable, x) for x in children(term))
 
 
 _CAUSE = 6

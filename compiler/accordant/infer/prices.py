@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from accordant.infer.explain import ANY_COST, NEVER
 from accordant.infer.lemma import Lemma
 from accordant.infer.table import ALIKE, HOLDS
-from accordant.infer.word import SENDER, Word
+from accordant.infer.word import SENDER, Word, asks_for
 from accordant.model.layout import symbols_in
 from accordant.model.system import Model
 from accordant.model.term import Equal, symbols_of
@@ -43,12 +43,18 @@ class Focus(NamedTuple):
     patience: int
 
 
+WIDER: Final = Focus(most=90, effect=2, cause=0, beside=12, exists=NEVER, special=8, patience=1)
+"""An explanation that has nothing beside the point is made cheaper with this focus."""
+
 FOCUSES: Final = (
     Focus(most=38, effect=2, cause=0, beside=5, exists=6, special=0, patience=1),
-    Focus(most=90, effect=0, cause=1, beside=12, exists=NEVER, special=8, patience=1),
+    WIDER,
     Focus(most=ANY_COST, effect=0, cause=NEVER, beside=NEVER, exists=NEVER, special=8, patience=3),
     Focus(most=ANY_COST, effect=0, cause=3, beside=8, exists=6, special=8, patience=3),
 )
+
+_ASKING = 6
+"""What a condition beside the point costs more if the lemma then says that something exists."""
 
 _TWICE, _DEAR = 4, 3
 """What it costs more to name an element twice in a row, and to speak of what a lemma spoke of that
@@ -87,7 +93,9 @@ class Prices:
             holds = look & HOLDS
             price = word.cost + word.denied * (not holds) + _DEAR * self._dear[word]
             price += focus.special * special[holds] + _TWICE * bool(row and look & TWICE)
-            if ghost:  # who has written it down has thought of the proof
+            if ghost and (
+                holds or not word.hides or focus.exists < NEVER
+            ):  # who has written it down has thought of the proof
                 price += focus.beside // 3 * (not holds)
             elif look & ALIKE:
                 price += focus.effect * (row and holds)
@@ -96,6 +104,7 @@ class Prices:
             else:
                 more = focus.exists if word.denied > SENDER or focus.exists == NEVER else 0
                 price += focus.beside + more * (not holds and word.hides)
+                price += _ASKING * (word.kind == "whole" and asks_for(word.term, bool(holds)))
             prices.append(price)
         return prices
 

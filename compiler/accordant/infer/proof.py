@@ -25,6 +25,7 @@ from accordant.infer.plainly import plainly
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Apply, Or, Quantified, Term, Var, children, symbols_of
 from accordant.prove.chase import HORIZON, WORK, Chase, Result
+from accordant.prove.frugal import FrugalChase, TightChase
 from accordant.prove.obligations import Hypothesis, Task, Transition, hypothesis, obligations
 from accordant.prove.prover import Prover, Theory
 from accordant.prove.relational import relationalise
@@ -34,11 +35,14 @@ from accordant.verdict import Obligation, Step
 _NEAR, _ELEMENTS = 7, 64
 """Elements that an explanation may choose from: of one sort, and in all (as in table.c)."""
 
-_CELLS = 100_000
+_CELLS = 500_000
 """Rows that the symbols of a state have at most that is explained."""
 
 _INSISTING = 10.0
 """Seconds at most for the other ways to prove one obligation."""
+
+_TURN = WORK // 6
+"""The work of one chase after which it is the other's turn."""
 
 _SPARE = 3
 """How much later a lemma is looked at that nothing leans on yet."""
@@ -62,6 +66,7 @@ class Proofs:
         self._cores: dict[str, list[Claim]] = {}
         """What the proof of a task leans on, by its digest."""
         self._axioms: dict[str, set[str]] = {}
+        self._kinds: list[type[Chase]] = [Chase, FrugalChase]  # the luckier first
         self._failed: tuple[Task, Mapping[Claim, int], Result] | None = None
 
     def needed(
@@ -114,7 +119,7 @@ class Proofs:
         return found
 
     def _attempt(self, task: Task, ranks: Mapping[Claim, int], work: int) -> bool:
-        result = self._chase(task, ranks, HORIZON, work)
+        result = self._chase(task, ranks, HORIZON, work, self._kinds)
         if result.status == "unsat":
             self._keep(task, ranks, result.core)
         else:
@@ -129,8 +134,14 @@ class Proofs:
         )
 
     def _chase(
-        self, task: Task, ranks: Mapping[Claim, int], horizon: int, effort: int = WORK
+        self,
+        task: Task,
+        ranks: Mapping[Claim, int],
+        horizon: int,
+        effort: int,
+        kinds: list[type[Chase]],
     ) -> Result:
+        """Let chases of some kinds take turns. One that finds a proof is put first."""
         work = self._work
         usable = [(axiom, 1) for axiom in work.axioms]
         if task.inductive:
@@ -139,9 +150,21 @@ class Proofs:
                 (self._encode(c)[1], n) for c, n in ranks.items() if not isinstance(c, Assertion)
             ]
         until = time.monotonic() + self.deadline.remaining
-        result = Chase(self._signature, task.formulas, usable).run(until, horizon, effort)
-        self.deadline.check()
-        return result
+        begun: dict[type[Chase], Chase] = {}
+        found, going = Result("unknown"), [*kinds]
+        for share in range(_TURN, effort + 1, _TURN):
+            for kind in [*going]:
+                begun[kind] = begun.get(kind) or kind(self._signature, task.formulas, usable)
+                result = begun[kind].run(until, horizon, share)
+                self.deadline.check()
+                if result.status == "unsat":
+                    kinds.insert(0, kinds.pop(kinds.index(kind)))
+                if result.status in ("unsat", "sat"):
+                    return result
+                if result.status == "horizon":
+                    found = result
+                    going.remove(kind)
+        return found
 
     def _encode(self, claim: Property | Lemma) -> tuple[Term, Hypothesis]:
         if claim not in self._encoded:
@@ -180,7 +203,9 @@ class Proofs:
     def again(self, claim: Claim, given: Sequence[Claim], spare: Sequence[Claim]) -> bool:
         """Try longer, and with other claims, what has just failed; return whether that does it."""
         assert self._failed is not None
-        return self._attempt(self._failed[0], _ranked(claim, given, spare), 2 * WORK)
+        return self._attempt(
+            self._failed[0], _ranked(claim, given, spare), WORK * (2 - isinstance(claim, Lemma))
+        )
 
     def insist(self, *, long: bool) -> bool:
         """Have the prover try other ways where `needed` has just failed; True if one does it."""
@@ -199,16 +224,22 @@ class Proofs:
             self._keep(task, given, finding.core)
         return finding.status == "unsat"
 
-    def breaking(self) -> Break | None:
-        """Return the step for which `needed` has just found no proof, if it can be told."""
+    def breaking(self, *, nearer: bool = True) -> Break | None:
+        """Return the step for which `needed` has just found no proof, if it can be told.
+
+        `nearer`: whether to make do with a state of which less is true, where none was found.
+        """
         assert self._failed is not None
         task, ranks, result = self._failed
         action, horizon = task.obligation.action, HORIZON
-        while result.status == "unknown" or self._is_large(result):
+        if result.status == "sat" and self._cells(result) > _CELLS // 10:
+            tight = self._chase(task, ranks, horizon, WORK // 2, [TightChase, FrugalChase])
+            result = min(tight, result, key=self._cells) if tight.status == "sat" else result
+        while result.status == "unknown" or self._cells(result) > _CELLS:
             horizon -= 1
-            result = self._chase(task, ranks, horizon)
-            if not horizon:
+            if not (horizon and nearer):
                 return None
+            result = self._chase(task, ranks, horizon, WORK // 2, [TightChase, Chase])
         model = result.last
         if action is None or model is None:
             return None
@@ -235,11 +266,11 @@ class Proofs:
         state = Structure(carriers, model.state.relations, model.state.functions)
         return Break(state, core, Step(action, arguments), near, whole=False)
 
-    def _is_large(self, result: Result) -> bool:
+    def _cells(self, result: Result) -> int:
         if result.last is None:
-            return False
+            return 0
         names = result.last.names
-        return sum(prod(len(names[s]) for s in f.arguments) for f in self._model.symbols) > _CELLS
+        return sum(prod(len(names[s]) for s in f.arguments) for f in self._model.symbols)
 
 
 def _ranked(claim: Claim, given: Iterable[Claim], spare: Iterable[Claim]) -> dict[Claim, int]:

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache
 from accordant.infer.declaration import Declaration
-from accordant.infer.declare import snake
+from accordant.infer.titles import snake
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Fact, Model, QuorumLayout
 from accordant.model.term import (

@@ -51,7 +51,7 @@ def of_quorums(model: Model, words: Sequence[Word]) -> Iterator[Word]:
                 passed = instantiate(bound, {least: value})
                 if symbols_of(term) <= lasting:  # each has voted so, or still can
                     both = _some(quorum, member, disjunction((negation(passed), term)))
-                    yield Word(rest, both, word.cost + 4, denied=2 * EXISTS)
+                    yield Word(rest, both, word.cost + 4, denied=2 * EXISTS, fading=True)
                 elif len(rest) < _OTHERS:  # each has this, or something later
                     both = _some(quorum, member, disjunction((passed, term)))
                     yield Word(rest, both, word.cost + 8, denied=EXISTS)
@@ -80,8 +80,9 @@ def _of_all_members(
 ) -> Iterator[Word]:
     """Yield that a formula holds for all members of some quorum, and that it does for none."""
     cost = word.cost + 5
-    yield Word(rest, _some(quorum, member, term), cost, denied=2)
-    yield Word(rest, _some(quorum, member, negation(term)), cost + 4, denied=2 * EXISTS)
+    chance = EXISTS * (not rest)  # a few nodes are often in one state
+    yield Word(rest, _some(quorum, member, term), cost + chance, denied=2 - chance)
+    yield Word(rest, _some(quorum, member, negation(term)), cost + 4 + EXISTS, denied=EXISTS)
     if word.kind == "atom" and 0 < len(rest) <= 3:
         for count in sorted({0, len(rest) - 1}):
             for known in combinations(rest, count):

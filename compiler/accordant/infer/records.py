@@ -21,6 +21,9 @@ _FEW, _WIDE = 3, 8
 _CIRCLE = 12
 """What it costs more to say that for each node there is another one: no proof comes to the last."""
 
+_OUTPUT = 2
+"""What it costs more to speak of an output. No step depends on one, so that is mostly a detour."""
+
 _ROWS = 32
 """Ways to choose members of enums in one word at most."""
 
@@ -36,7 +39,8 @@ def of_records(model: Model) -> Iterator[Word]:
                     alike.setdefault(tuple(row[place] for place in said), []).append(history)
             for kept, histories in alike.items():
                 atoms = [Apply(h.symbol, sum(columns[h], ())) for h in histories]
-                yield from projected(model, atoms, sum(kept, ()), PART + kept.count(()))
+                cost = PART + kept.count(()) + _OUTPUT * (signature in model.outputs)
+                yield from projected(model, atoms, sum(kept, ()), cost)
 
 
 def places(signature: SignatureLayout, history: History) -> tuple[tuple[Var, ...], ...]:

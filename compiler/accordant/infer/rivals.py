@@ -46,10 +46,12 @@ class _Question:
 class _Rivals:
     """The other searches, once they have begun."""
 
-    def __init__(self, model: Model, options: Options, count: int, stack: ExitStack) -> None:
+    def __init__(
+        self, model: Model, options: Options, count: int, alone: float, stack: ExitStack
+    ) -> None:
         self._model, self._options, self._count = model, options, count
         self._stack = stack
-        self._deadline, self._alone = Deadline(options.seconds), Deadline(_ALONE)
+        self._deadline, self._alone = Deadline(options.seconds), Deadline(alone)
         self._begun: list[Aside] = []
         self.found: Found | None = None
 
@@ -81,10 +83,14 @@ def find_with_rivals(
     options: Options,
     others: int,
     progress: Callable[[str], None] = lambda text: None,
+    busy: float = 0.0,
 ) -> Found:
-    """Do what `find` does, where it takes long with so many `others` beside it, or three."""
+    """Do what `find` does, where it takes long with so many `others` beside it, or three.
+
+    `busy`: seconds for which their processors have something else to do.
+    """
     with ExitStack() as stack:
-        rivals, last = _Rivals(model, options, min(others, _MOST), stack), ""
+        rivals, last = _Rivals(model, options, min(others, _MOST), max(_ALONE, busy), stack), ""
 
         def told(text: str) -> None:
             nonlocal last

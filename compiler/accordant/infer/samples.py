@@ -45,6 +45,9 @@ _SLOWER = 200
 _ROOM = 1 << 27
 """Bytes of states that are asked for at a time."""
 
+_WIDE = 1_500
+"""Bytes of a state beyond which fewer steps are taken, as each takes longer."""
+
 _FITTING = 5.0
 """Seconds for which constants are looked for of which the assumptions hold."""
 
@@ -319,6 +322,7 @@ class _Packed(States):
 
     def discover(self, steps: int, most: int, seed: int) -> Self:
         most = min(most, _ROOM // self._roamer.size)
+        steps = steps * _WIDE // max(_WIDE, self._roamer.size)
         return type(self)(self._roamer, self._roamer.discover(seed, self._states, steps, most))
 
     def chosen(self, numbers: Sequence[int]) -> Self:

@@ -14,17 +14,19 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from accordant.explore.scope import Scope
 from accordant.finite.successors import machine
 from accordant.infer import sizes
-from accordant.infer.argument import Argument, is_existential, price, weight
+from accordant.infer.argument import Argument, price, weight
+from accordant.infer.attempts import Attempts
 from accordant.infer.breaks import Break, Claim
 from accordant.infer.evidence import Evidence
-from accordant.infer.greater import Greater
 from accordant.infer.guesses import Guesses
+from accordant.infer.instances import Instances
 from accordant.infer.lemma import Lemma
+from accordant.infer.origins import origins
 from accordant.infer.proof import Proofs
 from accordant.infer.steps import Steps
 
@@ -45,7 +47,11 @@ _DOUBT, _HUNT = 3, 8
 time, up to so many times the first."""
 
 _SHORT, _TROUBLE = 40, 70
-"""A lemma is given up when those that it asks for cost so much more than short ones, together."""
+"""A lemma is given up when those that it asks for cost so much more than short ones, together.
+One that is inductive at once counts half."""
+
+_ORIGIN = 24
+"""How gladly to do without a lemma that says where something comes from: it saves many others."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,13 +64,10 @@ class Stuck:
 
 @dataclass(slots=True)
 class _Record:
-    """What a claim has `asked` for, some of it (`hints`) for the prover alone.
-
-    `spared`: how often the others have done without it.
-    """
+    """What a claim has `asked` for; `spared`: how often the others have done without it."""
 
     asked: list[Lemma] = field(default_factory=list)
-    hints: list[Lemma] = field(default_factory=list)
+    trouble: int = 0
     spared: int = 0
 
 
@@ -82,16 +85,19 @@ class Search:
         self.steps, self.proofs, self.argument = steps, proofs, Argument(steps.model)
         self._evidence, self._log = evidence, log
         self._guesses = Guesses(evidence, seed, steps.deadline)
-        self._first, self._greater = steps, Greater(steps)
+        self._instances, self._attempts = Instances(steps), Attempts(self.argument, proofs)
         self._records: defaultdict[Claim, _Record] = defaultdict(_Record)
         self._stale: set[Claim] = set()  # inductive in a smaller instance
-        self._plain = False  # whether the prover was last asked without what exists
+        self._origins: dict[Lemma, None] = {}
+        self._sampled: set[Scope] = set()
         self._enough = _FIRST
         self._slow = False  # whether the prover is sooner done than the instance
         self._bearable, self._excluded, self._tidy = _TROUBLE, 0, False
 
     def run(self) -> Stuck | None:
         """Find lemmas until all that is wanted is proved; None if it is. Raises `OutOfTime`."""
+        self._origins = dict.fromkeys(origins(self._evidence))
+        self.argument.lemmas |= self._origins
         while (broken := self._broken()) is not None:
             claim, found = broken
             if self._excluded >= self._enough:
@@ -110,6 +116,7 @@ class Search:
         self._drop(self._evidence.look_further([*self.argument.lemmas]))
         self._guesses = Guesses(self._evidence, seed, self.steps.deadline)
         self._records.clear()
+        self._attempts = Attempts(self.argument, self.proofs)
         self._enough = self._excluded + max(_FIRST, self._excluded) * 2 // 3
         self._bearable, self._tidy = self._bearable + _TROUBLE // 2, False
 
@@ -127,22 +134,23 @@ class Search:
             elif not (self._tidy or self._slow):
                 self._tidy = True
                 self.fewer()
-            elif not self._gets_on(claim := waiting[0]):
-                found = self.proofs.breaking()
-                return claim, found and replace(found, plain=self._plain)
+            elif not self._gets_on(claim := min(waiting, key=self._attempts.undecided.__getitem__)):
+                return claim, self._attempts.breaking(claim)
         return None
 
     def _gets_on(self, claim: Claim) -> bool:
         """Prove a claim, or some of it, or see in an instance that it fails; False if neither.
 
-        That each node has a next one leads to the end of a small chain, and no proof comes to the
-        end of every chain. So at last the prover is asked without what exists.
+        One that is undecided for the first time waits: what the others need may help it too.
         """
-        if self._prove(claim) or self._reopen(claim) or self._insist(claim):
+        argument, attempts = self.argument, self._attempts
+        self._log(f"{len(argument.lemmas)} invariants found, {len(argument.proved)} proved")
+        if attempts.prove(claim) or self._reopen(claim) or attempts.insist(claim, self.steps):
             return True
-        self._plain = self.proofs.undecided is not None and not self.steps.model.quorums
-        given = [other for other in self._given(claim) if not is_existential(other)]
-        return self._plain and self.proofs.again(claim, given, self.argument.plain)
+        waits = attempts.undecided[claim] == 1 and self.proofs.undecided is not None
+        if waits and isinstance(claim, Lemma):
+            self._spare(claim)
+        return waits
 
     def _turn(self, claim: Claim) -> int:
         return max(map(price, (claim, *self._records[claim].asked)))
@@ -158,62 +166,30 @@ class Search:
             self.argument.needs[claim] = tuple(needed)
         return needed is not None
 
-    def _prove(self, claim: Claim) -> bool:
-        """Find out what a claim leans on for all sizes; False if no proof is found."""
-        argument = self.argument
-        self._log(f"{len(argument.lemmas)} invariants found, {len(argument.proved)} proved")
-        needed = self.proofs.needed(claim, self._given(claim), argument.plain)
-        if needed is not None:
-            argument.needs[claim] = tuple(needed)
-            argument.proved.add(claim)
-        return needed is not None
-
-    def _given(self, claim: Claim) -> list[Claim]:
-        hints = (lemma for lemma in self._records[claim].hints if lemma in self.argument.lemmas)
-        return [*self.argument.needs[claim], *hints]
-
     def _reopen(self, claim: Claim) -> bool:
-        """Take a claim for open if a step breaks it, in this instance or a greater one."""
-        given = [*self._given(claim), *self.argument.plain]
-        here = (
-            claim in self._stale and self.steps.needed(claim, given, by=self.proofs.action) is None
-        )
-        if here or self._grow(claim, given):
-            self.argument.needs.pop(claim, None)
-        return claim not in self.argument.needs
-
-    def _insist(self, claim: Claim) -> bool:
-        """Try the obligation that is undecided with no more than it needs in the instance."""
-        action, plain = self.proofs.undecided, self.argument.plain
-        if action is None:
+        """Go on in an instance in which a step breaks a claim; return whether there is one."""
+        argument, instances, before = self.argument, self._instances, self._instances.greatest
+        given = [*self._attempts.given(claim), *argument.plain]
+        steps = instances.showing(claim, given, self.proofs.action)
+        if steps is None:
             return False
-        hints = [c for c in self._given(claim) if c in self._records[claim].hints]
-        needs = self.steps.needed(claim, [*self._given(claim), *plain], by=action) or []
-        for other in sorted(needs, key=weight, reverse=True):
-            if other in needs:
-                rest = [c for c in needs + plain * is_existential(other) if c != other]
-                fewer = self.steps.needed(claim, rest, soon=True, by=action)
-                needs = needs if fewer is None else fewer
-        return self.proofs.again(claim, needs + hints, plain) or self.proofs.insist(
-            long=claim in self.argument.wanted
-        )
-
-    def _grow(self, claim: Claim, given: list[Claim]) -> bool:
-        """Go on in a greater instance, if there is one in which a step breaks a claim."""
-        argument = self.argument
-        greater = self._greater.showing(claim, given, self.proofs.action)
-        if greater is None:
-            return False
-        self.steps, self._greater, self._tidy = greater, Greater(greater), False
-        self._stale = argument.needs.keys() - argument.proved
-        self._log(f"going on with {greater.transition.scope.describe(greater.model)}")
-        around = sizes.around(greater.model, greater.transition.scope)
-        self._sample([] if around is None else [around])
+        if instances.lean:
+            self._attempts.keep(claim)
+        del argument.needs[claim]
+        self.steps, self._stale = steps, set()
+        model, scope = steps.model, steps.transition.scope
+        self._sample(sizes.deep(model, instances.first.transition.scope))
+        if instances.greatest is not before:
+            self._stale, self._tidy = argument.needs.keys() - argument.proved, False
+            self._log(f"going on with {scope.describe(model)}")
+            around = sizes.around(model, scope)
+            self._sample([] if around is None or self._evidence.covers(around) else [around])
         return True
 
     def _sample(self, scopes: Iterable[Scope]) -> None:
         """Know states of some instances as well, and go without what they refute."""
-        if new := [scope for scope in scopes if not self._evidence.covers(scope)]:
+        if new := [scope for scope in scopes if scope not in self._sampled]:
+            self._sampled.update(new)
             self._evidence.gather(new)
             self._drop([one for one in self.argument.lemmas if not self._evidence.allows(one)])
 
@@ -221,11 +197,11 @@ class Search:
 
     def _support(self, lemma: Lemma, found: Break | None) -> None:
         """Exclude a step that breaks a lemma, unless that is false or of no use."""
-        asked = self._records[lemma].asked
-        doubts, since = divmod(len(asked), _DOUBT)
+        record = self._records[lemma]
+        doubts, since = divmod(len(record.asked), _DOUBT)
         if not since and (self._spare(lemma) or self._hunt(lemma, min(1 + doubts, _HUNT))):
             return
-        if sum(max(0, other.price - _SHORT) for other in asked) > self._bearable:
+        if record.trouble > self._bearable:
             found = None
         if (found is not None and self._exclude(lemma, found)) or self._hunt(lemma, _HUNT):
             return
@@ -246,8 +222,8 @@ class Search:
 
     def _exclude(self, claim: Claim, found: Break) -> bool:
         """Add a lemma that excludes the state before a step; return whether there is one."""
-        argument, record = self.argument, self._records[claim]
-        known = argument.lemmas.keys() & {claim, *argument.needs.get(claim, ()), *record.hints}
+        argument, record, hints = self.argument, self._records[claim], self._attempts.hints[claim]
+        known = argument.lemmas.keys() & {claim, *argument.needs.get(claim, ()), *hints}
         guesses = []
         for guess in self._guesses.against(found, known):
             guesses.append(guess)
@@ -260,7 +236,8 @@ class Search:
             self.steps.forget(other)
         argument.lemmas[chosen] = None
         record.asked.append(chosen)
-        record.hints += [chosen] * (not found.whole)
+        record.trouble += max(0, chosen.price - _SHORT) // (1 + (chosen in argument.needs))
+        hints += [chosen] * (not found.whole)
         self._excluded += 1
         self._log(f"{len(argument.lemmas)} invariants found, {self._excluded} steps excluded")
         if self._excluded == _LARGE:
@@ -276,14 +253,15 @@ class Search:
         deadline = self.steps.deadline.within(seconds)
         argument = self.argument
         done = argument.proved.issuperset(argument.needed())
-        for claim in sorted(argument.needed(), key=weight, reverse=True):
+        for claim in sorted(argument.needed(), key=self._weight, reverse=True):
             if isinstance(claim, Lemma) and deadline.remaining > 0:
                 cheap = done or argument.proved.isdisjoint(argument.leaning_on(claim))
                 if cheap:
-                    self._do_without(
-                        claim, argument.needed(), self._first if done and self._slow else self.steps
-                    )
+                    self._do_without(claim, argument.needed())
         self._slow = deadline.remaining < seconds / 2
+
+    def _weight(self, claim: Claim) -> int:
+        return min(_ORIGIN, weight(claim)) if claim in self._origins else weight(claim)
 
     def _spare(self, lemma: Lemma) -> bool:
         """Do without a lemma that is open, if that takes no harder one; return whether it does."""
@@ -292,17 +270,22 @@ class Search:
         open_ = [c for c in argument.lemmas if c not in argument.needs and c != lemma]
         sure = [*argument.wanted, *(c for c in open_ if c in needed or self._turn(c) < turn)]
         others = [*needed, *sure, *argument.closed(sure)]
-        spared = record.spared < _DOUBT and self._do_without(lemma, others, self.steps)
+        spared = record.spared < _DOUBT and self._do_without(lemma, others)
         record.spared += spared
         return spared
 
-    def _do_without(self, lemma: Lemma, among: Iterable[Claim], steps: Steps) -> bool:
+    def _do_without(self, lemma: Lemma, among: Iterable[Claim]) -> bool:
         """Have all that leans on a lemma lean on others, if that is possible."""
         others = [claim for claim in among if claim != lemma]
+        first, steps = self._instances.first, self.steps
         found: dict[Claim, list[Claim]] = {}
         leaning = self.argument.leaning_on(lemma)
-        for claim in sorted(leaning, key=lambda c: lemma not in self._records[c].asked):
-            needed = steps.needed(claim, others, soon=True)
+        leaning.sort(key=lambda claim: lemma not in self._records[claim].asked)
+        if steps is not first and any(first.shows(c, others, None) for c in leaning):
+            return False
+        for claim in leaning:
+            hint = self._slow and claim in self.argument.proved
+            needed = (first if hint else steps).needed(claim, others, soon=True)
             if needed is None:
                 return False
             found[claim] = needed
@@ -317,4 +300,4 @@ class Search:
     def _drop(self, gone: Collection[Lemma]) -> None:
         self.argument.drop(gone)
         for lemma in gone:
-            self.steps.forget(lemma)
+            self._instances.forget(lemma)

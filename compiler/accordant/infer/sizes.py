@@ -12,8 +12,9 @@ be.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from functools import partial
+from itertools import product
 from math import prod
 
 from accordant.explore.scope import (
@@ -38,6 +39,9 @@ _LONGEST = 6
 _FAR = 9
 """Values of a counter in a sample that is there for it."""
 
+_GROUNDED, _SAMPLED = 5_000, 130_000
+"""Rows of a state at most where the search goes on in a greater instance, and in a sample."""
+
 _QUORUMS = 3
 """Quorums of each kind where only the facts are known of them."""
 
@@ -51,6 +55,16 @@ def as_proofs_see(model: Model, scope: Scope) -> Scope:
     """Return an instance in which of quorums only the facts are known, and counters have gaps."""
     quorums = ((quorum.sort.name, _QUORUMS) for quorum in model.quorums)
     return Scope((*scope.sizes, *quorums), scope.parameters, free_quorums=True)
+
+
+def affordable(model: Model, scope: Scope) -> Scope:
+    """Return an instance with fewer opaque values, then with fewer nodes, if it is too large."""
+    faulty = {byzantine.role.name for byzantine in model.byzantine}
+    for (kind, least), (name, size) in product((("opaque", 1), ("role", 2)), scope.sizes):
+        large = _cells(model, dict(scope.sizes)) > 2 * _GROUNDED
+        if large and model.sort(name).kind == kind and name not in faulty:
+            scope = scope.resized(name, min(size, least))
+    return scope
 
 
 def samples(model: Model, scope: Scope) -> list[Scope]:
@@ -78,6 +92,22 @@ def samples(model: Model, scope: Scope) -> list[Scope]:
     return [as_proofs_see(model, s) if scope.free_quorums else s for s in found if s is not None]
 
 
+def deep(model: Model, scope: Scope) -> list[Scope]:
+    """Return instances in which executions come far, since little else can differ in them.
+
+    They have many values of one ordered sort, some of the others, and one of each opaque sort.
+    """
+
+    def size(long: SortDeclaration, declaration: SortDeclaration) -> int:
+        if declaration.kind == "ordered":
+            return _LONGEST if declaration == long else 4
+        return 1 if declaration.kind == "opaque" else max(3, scope.size(declaration.sort.name))
+
+    ordered = [declaration for declaration in model.sorts if declaration.kind == "ordered"]
+    found = (_scope(model, partial(size, long)) for long in ordered if len(ordered) > 1)
+    return [as_proofs_see(model, one) for one in found if one is not None and scope.free_quorums]
+
+
 def long_runs(model: Model, scope: Scope) -> list[Scope]:
     """Return an instance for each counter in which it comes far: a primary is one a second time."""
 
@@ -101,12 +131,37 @@ def greater(model: Model, scope: Scope) -> Iterator[Scope]:
         for name, size in scope.sizes
         if 1 < size < most.get(model.sort(name).kind, 0) and scope.free_quorums
     ]
-    every = scope
+    every, found = scope, []
     for name, size in sorted(room, key=lambda pair: pair[1] - 2 * bool(model.sort(pair[0]).less)):
-        yield scope.resized(name, size + 1)
+        found.append(scope.resized(name, size + 1))
         every = every.resized(name, size + 1) if model.sort(name).kind != "opaque" else every
-    if every != scope:
-        yield every
+    for one in dict.fromkeys((*found, every)):
+        if one != scope and _cells(model, dict(one.sizes)) <= _GROUNDED:
+            yield one
+
+
+def lean(model: Model, scope: Scope) -> Iterator[Scope]:
+    """Yield instances with many values of one ordered sort, at the cost of all other sorts.
+
+    There are none where all ordered sorts can be long at once.
+    """
+    kinds = {name: model.sort(name).kind for name, _ in scope.sizes}
+    ordered = [name for name, size in scope.sizes if kinds[name] == "ordered" and size > 1]
+    whole = {**dict(scope.sizes), **dict.fromkeys(ordered, _LONGEST)}
+    if not scope.free_quorums or _cells(model, whole) <= _GROUNDED:
+        return
+    for (nodes, values), long in product(((2, 4), (3, 3)), ordered):
+        most = {"role": nodes, "opaque": 1, "quorum": nodes - 1}
+        sizes = {name: min(size, most.get(kinds[name], size)) for name, size in scope.sizes}
+        sizes |= {**dict.fromkeys(ordered, values), long: _LONGEST - 1}
+        if _cells(model, sizes) <= _GROUNDED:
+            yield Scope(tuple(sizes.items()), scope.parameters, free_quorums=True)
+
+
+def _cells(model: Model, sizes: Mapping[str, int]) -> int:
+    """Return about how many rows the symbols of a state have."""
+    columns = (symbol.arguments for symbol in model.symbols if symbol.mutable)
+    return sum(prod(sizes.get(sort.name, 2) for sort in sorts) for sorts in columns)
 
 
 def around(model: Model, scope: Scope) -> Scope | None:
@@ -146,6 +201,11 @@ def _scope(model: Model, size: Callable[[SortDeclaration], int]) -> Scope | None
         name: 1 if is_single(model, name) or name in alone else size(model.sort(name))
         for name in sized_sorts(model)
     }
+    while _cells(model, sizes) > _SAMPLED:
+        spare = [name for name, count in sizes.items() if count > _size(model, model.sort(name))]
+        if not spare:
+            break
+        sizes[max(spare, key=lambda name: (model.sort(name).kind == "opaque", sizes[name]))] -= 1
     for constant in constants(model):
         name, rows = constant.result.name, [sizes.get(sort.name) for sort in constant.arguments]
         if name in sizes and model.sort(name).kind in ("opaque", "ordered") and len(rows) == 1:

@@ -243,6 +243,15 @@ class Steps:
         core = set(self._solver.core())
         return [other for on, other in known.items() if on in core and other != claim]
 
+    def shows(self, claim: Claim, given: Iterable[Claim], by: Action | None) -> bool:
+        """Whether a step of an action is soon found that breaks a claim."""
+        return self.needed(claim, given, soon=True, by=by) is None and bool(self._solver.model)
+
+    def arises(self, word: Word) -> bool:
+        """Whether a step from any state at all can make a word true."""
+        then, now = self._part(word, tuple(counted(formal.sort for formal in word.formals)))
+        return self._solver.solve([-then, now], self.deadline)
+
     def breaking(self, claim: Claim) -> Break:
         """Return a step like that which `needed` has just found, from a state with little in it."""
         true = self._solver.model

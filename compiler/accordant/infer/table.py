@@ -192,6 +192,8 @@ def library() -> ctypes.CDLL | None:
         "open_finder": (pointer, whole, *[pointer] * 6, whole, word),
         "close_finder": (None, pointer),
         "ban": (None, pointer, whole),
+        "instead": (whole, pointer, pointer, whole, whole, whole, pointer, whole),
+        "cheapen": (None, pointer, pointer, whole, long, pointer),
         "explain": (whole, pointer, pointer, whole, whole, long, pointer),
     }
     for name, (result, *arguments) in types.items():

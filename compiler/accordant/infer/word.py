@@ -63,6 +63,8 @@ class Word(Struct, frozen=True, cache_hash=True):
     denied: int = 1
     loose: frozenset[Sort] = frozenset()
     """Sorts of whose elements its opposite is true of nearly all, and so says nothing."""
+    fading: bool = False
+    """Whether it is meant to say that something can still come about."""
 
     @property
     def rigid(self) -> bool:

@@ -15,6 +15,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from itertools import combinations_with_replacement, product
 
+from msgspec import structs
+
 from accordant.infer.keys import keys
 from accordant.infer.phrase import Phrases, Unsayable, name_variables
 from accordant.infer.quorum_words import of_quorums
@@ -138,7 +140,7 @@ def _named_in_turn(word: Word, singles: Mapping[Sort, Term]) -> Word:
     """Name the variables by their order in the formula, so that equal words are equal."""
     order, term = in_turn(word.formals, _at_the_only(singles, word.term))
     renamed = tuple(Var(f"x{i}", v.sort) for i, v in enumerate(order))
-    return Word(renamed, term, word.cost, word.kind, word.denied, word.loose)
+    return structs.replace(word, formals=renamed, term=term)
 
 
 # --- sorts and symbols --------------------------------------------------------------------------

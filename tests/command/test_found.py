@@ -1,0 +1,77 @@
+"""Found invariants beside a spec: they add to its claims, and change none."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from accordant.cache import Cache
+from accordant.command.found import keep, remembered, verify_with_found
+from accordant.command.front import compile_file
+from accordant.deadline import OutOfTime
+from accordant.infer.declaration import Declaration
+from accordant.infer.search import Search
+from accordant.prove.verify import VerifyOptions
+from accordant.verdict import Proved
+
+from tests.command.running import run
+from tests.infer.specimens import GREEDY, REGISTRATION, written
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "        or true\n",
+        "invariant i: true\nassume nothing: false\n",
+        "invariant other: true\n",
+        "invariant i: no_such_thing\n",
+    ],
+)
+def test_what_is_not_one_invariant_is_not_remembered(tmp_path: Path, text: str) -> None:
+    one, cache = compile_file(written(tmp_path, GREEDY)), Cache(tmp_path / "cache")
+    keep(one.model, [Declaration("i", text)], cache)
+    assert remembered(one, cache) == ()
+    good = (Declaration("i", "# Why.\ninvariant i:\n    true\n"),)
+    keep(one.model, good, cache)
+    assert remembered(one, cache) == good
+
+
+def test_a_spec_with_a_false_fact_is_not_called_proved(tmp_path: Path) -> None:
+    text = """\
+protocol Few
+quorum Some of Node: size >= 1
+fact meet: forall p, q: Some: exists n: Node: n in p and n in q
+request Go
+role Node:
+    gone: bool
+    on request Go: gone := true
+safety asked: forall n: Node: n.gone implies requested Go
+"""
+    result = run("infer", "--jobs", "1", written(tmp_path, text))
+    assert result.code == 3
+    assert "meet is not proved" in result.out
+
+
+def test_one_property_is_proved_though_time_runs_out_for_another(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    text = f"""{REGISTRATION}
+safety asked: forall a: Applicant, h: Handle: h in a.handles implies requested Register(h)
+"""
+    whole = Search.run
+
+    def first_alone(search: Search) -> None:
+        asked = search.argument.wanted.pop()
+        assert whole(search) is None
+        search.argument.wanted.append(asked)
+        raise OutOfTime
+
+    monkeypatch.setattr(Search, "run", first_alone)
+    one, options = compile_file(written(tmp_path, text)), VerifyOptions(search=False)
+    report = verify_with_found(one, options, lambda done, total, text: None, 300.0)
+    verdicts = {result.property.name: result.status for result in report.properties}
+    assert verdicts == {"one_owner": "proved", "asked": "unknown"}
+    assert report.properties[0].found
+    assert report.status == "not inductive"
+    failing = {r.obligation.name for r in report.obligations if not isinstance(r.verdict, Proved)}
+    assert failing == {"asked"}
