@@ -74,3 +74,12 @@ def test_a_declaration_says_what_its_lemma_does(name: str) -> None:
     for lemma, read, text in zip(lemmas, model.properties[-len(said) :], said, strict=True):
         same = expansion.circuit.equivalence(*map(expansion.holds, (lemma.formula, read.formula)))
         assert not states.solve([-states.literal(0, same)], Deadline(None)), text.text
+
+
+def test_a_quorum_has_reported_less_than_a_value_or_still_can() -> None:
+    model = compile_spec("tests/infer/protocols/abd.accord").model
+    phrases, fading = Phrases(model), [word for word in vocabulary(model) if word.fading]
+    assert (
+        "exists m: Majority: forall t: Replica: t in m implies t.version < v"
+        " or (exists w: Version: sent Have(s, w, _) from t to r and w < v)"
+    ) in [phrases.say(word.term, name_variables(word.formals, ())) for word in fading]

@@ -56,7 +56,8 @@ def run(options: argparse.Namespace) -> int:
         options.publisher.add([of_inference(one.source.path, one.model, found, told)])
     if options.write and found.invariants:
         _write(one, found.invariants)
-        print(f"{one.source.path}: {plural(len(found.invariants), 'invariant')} written")
+        count, lacking = plural(len(found.invariants), "invariant"), "; more are needed"
+        print(f"{one.source.path}: {count} written{'' if found.complete else lacking}")
     return PROVED if found.complete else UNKNOWN
 
 
@@ -87,7 +88,8 @@ def _report(one: Compiled, found: Found) -> str:
         return f"# {name} is proved with {count} more.\n\n{text_of(found.invariants)}"
     lines = [f"# {name} is not proved."]
     if found.invariants:
-        lines += ["# These hold by themselves:", "", text_of(found.invariants)]
+        enough = f", and suffice for {', '.join(found.proved)}" if found.proved else ""
+        lines += [f"# These hold by themselves{enough}:", "", text_of(found.invariants)]
     told = notes(one, replace(found, invariants=()))
     return "\n".join([*lines, *(f"# {line}".rstrip() for line in told)]) + "\n"
 

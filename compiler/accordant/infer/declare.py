@@ -73,6 +73,7 @@ def _comments(named: Mapping[str, _Said], uses: Uses) -> dict[str, str]:
         names[lemma]: f"# Why {action} keeps {names.get(claim, claim)}.\n"
         for lemma in longest[: len(named) // _CARRYING]
         for claim, action in [uses[lemma]]
+        if names.get(claim) != names[lemma]
     }
 
 

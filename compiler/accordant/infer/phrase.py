@@ -456,7 +456,8 @@ def name_variables(variables: Sequence[Var], taken: Iterable[str]) -> dict[Var, 
     """Return short names: the first letter of the sort, for further ones those after it."""
     used = set(taken)
     found: dict[Var, str] = {}
-    for variable in variables:
+    sorts = [variable.sort for variable in variables]
+    for variable in sorted(variables, key=lambda variable: sorts.index(variable.sort)):
         letter = variable.sort.name.removeprefix("set ")[0].lower()
         alphabet = "abcdefghijklmnopqrstuvwxyz"
         start = alphabet.find(letter)

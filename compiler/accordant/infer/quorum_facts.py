@@ -83,7 +83,7 @@ def _claims(model: Model, taken: Collection[str]) -> Iterator[QuorumFact]:
         several, node = Var("q", quorum.sort), Var("n", quorum.of)
         inside = Apply(quorum.member, (node, several))
         text = f"forall q: {quorum.sort}, n: {quorum.of}: n in q"
-        name = f"{snake(quorum.sort.name)}_is_all"
+        name = f"{snake(quorum.sort.name)}_is_all".replace("all_is_all", "all_is_everyone")
         yield _fact(name, forall((several, node), inside), text, taken)
         yield _meeting(model, quorum, None, taken)
     for first, second in combinations_with_replacement(quorums, 2):

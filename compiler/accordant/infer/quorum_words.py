@@ -45,15 +45,15 @@ def of_quorums(model: Model, words: Sequence[Word]) -> Iterator[Word]:
         for (bound, (least,)), (term, rest, word) in product(bounds, atoms):
             if not rest:  # who is closed has nothing above
                 for either in (bound, negation(bound)):
-                    both = _some(quorum, member, conjunction((term, either)))
+                    both = some_quorum(quorum, member, conjunction((term, either)))
                     yield Word((least,), both, word.cost + 8, denied=EXISTS)
             for value in (v for v in rest if v.sort == least.sort):
                 passed = instantiate(bound, {least: value})
                 if symbols_of(term) <= lasting:  # each has voted so, or still can
-                    both = _some(quorum, member, disjunction((negation(passed), term)))
+                    both = some_quorum(quorum, member, disjunction((negation(passed), term)))
                     yield Word(rest, both, word.cost + 4, denied=2 * EXISTS, fading=True)
                 elif len(rest) < _OTHERS:  # each has this, or something later
-                    both = _some(quorum, member, disjunction((passed, term)))
+                    both = some_quorum(quorum, member, disjunction((passed, term)))
                     yield Word(rest, both, word.cost + 8, denied=EXISTS)
 
 
@@ -67,7 +67,7 @@ def _hides_little(model: Model, word: Word) -> bool:
     return all(d.elements or d.the is not None for d in hidden)
 
 
-def _some(quorum: QuorumLayout, member: Var, body: Term, others: Sequence[Var] = ()) -> Term:
+def some_quorum(quorum: QuorumLayout, member: Var, body: Term, others: Sequence[Var] = ()) -> Term:
     """Return that there are a quorum and `others` such that a formula holds for each member."""
     several = Var("q", quorum.sort)
     inside = Apply(quorum.member, (member, several))
@@ -81,14 +81,17 @@ def _of_all_members(
     """Yield that a formula holds for all members of some quorum, and that it does for none."""
     cost = word.cost + 5
     chance = EXISTS * (not rest)  # a few nodes are often in one state
-    yield Word(rest, _some(quorum, member, term), cost + chance, denied=2 - chance)
-    yield Word(rest, _some(quorum, member, negation(term)), cost + 4 + EXISTS, denied=EXISTS)
+    yield Word(rest, some_quorum(quorum, member, term), cost + chance, denied=2 - chance)
+    yield Word(rest, some_quorum(quorum, member, negation(term)), cost + 4 + EXISTS, denied=EXISTS)
     if word.kind == "atom" and 0 < len(rest) <= 3:
         for count in sorted({0, len(rest) - 1}):
             for known in combinations(rest, count):
                 others = [v for v in rest if v not in known]
                 yield Word(
-                    known, _some(quorum, member, term, others), cost + 1, denied=4 * len(others)
+                    known,
+                    some_quorum(quorum, member, term, others),
+                    cost + 1,
+                    denied=4 * len(others),
                 )
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from accordant.infer.meaning import Meaning
 from accordant.infer.plainly import Implication
+from accordant.infer.word import occurrences
 from accordant.model.term import (
     Apply,
     Element,
@@ -18,6 +19,7 @@ from accordant.model.term import (
     Term,
     Var,
     children,
+    free_variables,
     negation,
     symbols_of,
 )
@@ -68,9 +70,14 @@ def _name(plain: Implication) -> str:
         case Apply(symbol=less, arguments=(low, high)) if less.name.endswith(".<"):
             if _changes(low) and _changes(high):
                 sides = (high, low) if denied else (low, high)
+                if _noun(low) == _noun(high):
+                    return f"{_noun(low)}_is_in_order"
                 return ("_at_most_" if denied else "_below_").join(map(_noun, sides))
             if not _changes(then):
                 return f"{subject}_in_order"
+            compared = free_variables(high if _changes(low) else low)
+            having = (t for t in plain.given if _changes(t) and compared & free_variables(t))
+            subjects = [*map(_noun, having), *subjects]
             verb = (("below", "at_least"), ("above", "at_most"))[_changes(low)][denied]
         case Equal(right=Apply(symbol=zero)) if zero.name.endswith(".zero"):
             said = "_".join(dict.fromkeys((subject, _noun(then) if _changes(then) else subject)))
@@ -83,6 +90,8 @@ def _name(plain: Implication) -> str:
             return f"{subject}_{'differ_in' if denied else 'agree_on'}_{snake(sort.name)}"
         case _ if not subjects and any(s.name.endswith(".zero") for s in symbols_of(then)):
             return f"{'no_' * denied}{subject}_at_zero"
+        case _ if not subjects and denied and len([*occurrences(then)]) > len({*occurrences(then)}):
+            return f"no_{subject}_of_itself"
         case _ if subjects == [_noun(then)] and not denied and _is_sent(then):
             return f"{subject}_was_sent"
         case _ if not subjects or subjects == [_noun(then)]:
@@ -104,7 +113,8 @@ def _noun(term: Term) -> str:
     """Return what a formula is about: a message, a variable or a state, in a word or two."""
     inner = term.operand if isinstance(term, Not) else term
     if isinstance(inner, Equal) and isinstance(inner.right, Element):
-        return "new" if inner.right == _FRESH else snake(inner.right.name)
+        name = "new" if inner.right == _FRESH else snake(inner.right.name)
+        return name if inner is term else "up" if name == "down" else f"not_{name}"
     if isinstance(inner, Quantified) and isinstance(inner.body, Quantified):
         *_, last = children(inner.body.body)  # what holds of all members of a quorum
         return f"{snake(inner.variables[0].sort.name)}_{_noun(last)}"

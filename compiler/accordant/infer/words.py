@@ -21,6 +21,7 @@ from accordant.infer.keys import keys
 from accordant.infer.phrase import Phrases, Unsayable, name_variables
 from accordant.infer.quorum_words import of_quorums
 from accordant.infer.records import of_records, projected, selections
+from accordant.infer.reports import of_reports
 from accordant.infer.word import (
     EXISTS,
     FORMALS,
@@ -103,6 +104,7 @@ def vocabulary(model: Model) -> tuple[Word, ...]:
         *_of_entries(model),
         *_of_the_spec(model),
         *of_quorums(model, simple),
+        *of_reports(model, simple),
     ):
         if not liars(model, word.term) <= {*word.formals}:
             continue

@@ -12,6 +12,7 @@
 
 #define ROWS ((1 << 22) / W)                    /* beyond 64 MiB changes share their rows */
 #define STEP 512                                /* words that take as long to compare as one step */
+#define SUCCESSOR 16                            /* and as one possible step */
 #define ROUND 20000                             /* steps after which it is seen how much was new */
 
 static Worker worker;
@@ -21,7 +22,7 @@ static double weight[FUNCTIONS];
 static struct { u32 count, word[W]; u64 bits[W]; } change; /* what the chosen step turns over */
 typedef struct { u64 sum; struct { u64 ever, always; } set[W]; } Met;
 static Met *met;                                /* of a change: what was set then; see `meet` */
-static u64 compared;                            /* words, in `meet` */
+static u64 compared;                            /* words in `meet`, and what took as long */
 static u64 context[W];                          /* bits beside each of which a change is another one */
 
 static u64 some_bits(void) { return scrambled(worker.random += 0x9E3779B97F4A7C15ull); }
@@ -42,6 +43,7 @@ static void use(u32 i) {
 void successor(Worker *w, u64 *t, u32 action) {
     u32 count = 0, word[W];
     u64 bits[W], hindered = 0;
+    compared += SUCCESSOR;
     for (u32 d = 0; d < D; w->dirty[d++] = 0)
         for (u64 some = w->dirty[d]; some; some &= some - 1) {
             u32 i = d * 64 + FIRST(some);

@@ -263,7 +263,9 @@ class Chase:
         if active.atom not in model.true and active.atom not in self._digests:
             return []
         given = tuple(map(model.value, active.given))
-        rows = {*islice(breaking(active.rule)(model.state, *given), _SEEN)}
+        rows = {
+            *islice(_breaking(active.rule, self._signature.indexes)(model.state, *given), _SEEN)
+        }
         self._looked += 1 + len(rows)
         if not rows:
             return []
@@ -333,9 +335,9 @@ def _is_universal(formula: Term) -> bool:
 
 
 @lru_cache(10_000)
-def breaking(rule: Rule) -> Callable[..., Iterator[Row]]:
+def _breaking(rule: Rule, indexes: Indexes) -> Callable[..., Iterator[Row]]:
     """Return what yields the rows of which a rule is false, in a state, for what it is given."""
-    program = Program(rule.given, Indexes(), {})
+    program = Program(rule.given, indexes, {})
     program.normalizer = Normalizer()  # of quorums no more is known here than the facts
     row = "".join(f"{program.name(variable)}, " for variable in rule.variables)
     false = program.normalizer.formula(negation(rule.body))

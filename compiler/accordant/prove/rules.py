@@ -19,6 +19,7 @@ from functools import lru_cache
 from itertools import count
 from typing import assert_never
 
+from accordant.finite.indexes import Indexes
 from accordant.model.forms import miniscope, rename, transform
 from accordant.model.term import (
     BOOL,
@@ -90,6 +91,7 @@ class Signature:
         for sort in (*members, *(s for f in self.names for s in (*f.arguments, f.result))):
             self.sort(sort)
         self.rule = lru_cache(10_000)(self._whole)
+        self.indexes = Indexes()  # of a model's rows: all rules share them
 
     @property
     def sorts(self) -> list[Sort]:
