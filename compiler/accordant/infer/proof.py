@@ -248,7 +248,8 @@ class Proofs:
         for formula in task.formulas:
             _note(self._signature.rule(formula).body, model.state, values, core)
         depths = {
-            sort: {x: n.depth for x, n in names.items()} for sort, names in model.names.items()
+            sort: {x: n.depth + (n in model.aside) for x, n in names.items()}
+            for sort, names in model.names.items()
         }
         for symbol, row in core:
             for sort, element in zip(symbol.arguments, row, strict=True):

@@ -42,6 +42,9 @@ _FAR = 9
 _GROUNDED, _SAMPLED = 5_000, 130_000
 """Rows of a state at most where the search goes on in a greater instance, and in a sample."""
 
+_LEAN = ((2, 4, 1), (3, 3, 1), (2, 4, 2))
+"""Nodes, values of the other ordered sorts, and opaque values in lean instances."""
+
 _QUORUMS = 3
 """Quorums of each kind where only the facts are known of them."""
 
@@ -150,11 +153,11 @@ def lean(model: Model, scope: Scope) -> Iterator[Scope]:
     whole = {**dict(scope.sizes), **dict.fromkeys(ordered, _LONGEST)}
     if not scope.free_quorums or _cells(model, whole) <= _GROUNDED:
         return
-    for (nodes, values), long in product(((2, 4), (3, 3)), ordered):
-        most = {"role": nodes, "opaque": 1, "quorum": nodes - 1}
+    for (nodes, values, opaque), long in product(_LEAN, ordered):
+        most = {"role": nodes, "opaque": opaque, "quorum": nodes - 1}
         sizes = {name: min(size, most.get(kinds[name], size)) for name, size in scope.sizes}
         sizes |= {**dict.fromkeys(ordered, values), long: _LONGEST - 1}
-        if _cells(model, sizes) <= _GROUNDED:
+        if _cells(model, sizes) <= _GROUNDED * opaque:
             yield Scope(tuple(sizes.items()), scope.parameters, free_quorums=True)
 
 
