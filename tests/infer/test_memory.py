@@ -45,3 +45,6 @@ def test_after_an_edit_nothing_is_found_again_and_nothing_is_believed(tmp_path: 
     assert find(registration(edited), options, told.append).complete
     assert not any("excluded" in text for text in told)
     assert not find(registration(GREEDY), options).complete
+    told.clear()
+    assert find(registration(), options, told.append).complete
+    assert not any("excluded" in text for text in told), "a wrong edit has cost nothing"

@@ -159,7 +159,8 @@ def _verify_with_found(
                 found = _find(one, options, _until_found(search, progress), seconds)
             except _Refuted:
                 found = None
-            if found is not None and found.complete:
+            open_ = {result.property.name for result in unproved}
+            if found is not None and (found.complete or open_ <= {*found.proved}):
                 complete = _verify_with(one, found.invariants, options, progress)
                 if _is_proved(complete):
                     keep(one.model, found.invariants, options.cache)
@@ -183,7 +184,13 @@ def _with_some_proved(
         return report
     chosen = replace(options, only=tuple(sorted(names)), search=False, instances=False)
     some = _verify_with(one, found.invariants, chosen, progress)
-    proved = {r.property.name: r for r in some.properties if r.status == "proved"}
+    proved = {
+        result.property.name: structs.replace(
+            result, leans_on=tuple(n for n in result.leans_on if n not in some.inferred.names)
+        )
+        for result in some.properties
+        if result.status == "proved"
+    }
     names &= proved.keys()
     return structs.replace(
         report,

@@ -113,14 +113,16 @@ class _Finding:
         try:
             return self._result()
         except OutOfTime:
+            self._remember()
             return self._partial(
                 "time ran out" if self.deadline.remaining <= 0 else "its states are too large"
             )
-        finally:
-            cache, name = self.options.cache, self.options.name
-            if cache is not None and name and self.search is not None:
-                needed = self.search.argument.needed()
-                remember(cache, name, (claim for claim in needed if isinstance(claim, Lemma)))
+
+    def _remember(self) -> None:
+        cache, name = self.options.cache, self.options.name
+        if cache is not None and name and self.search is not None:
+            needed = self.search.argument.needed()
+            remember(cache, name, (claim for claim in needed if isinstance(claim, Lemma)))
 
     def _result(self) -> Found:
         free = sizes.as_proofs_see(self.model, self.scope)
@@ -195,6 +197,7 @@ class _Finding:
     def _complete(self, search: Search) -> Found:
         with suppress(OutOfTime):
             search.fewer(max(FEWER_SECONDS, (self.options.seconds - self.deadline.remaining) / 3))
+        self._remember()
         return Found(
             self._said(
                 search.proofs, {c: search.argument.needs[c] for c in search.argument.needed()}

@@ -93,9 +93,8 @@ class Prices:
             holds = look & HOLDS
             price = word.cost + word.denied * (not holds) + _DEAR * self._dear[word]
             price += focus.special * special[holds] + _TWICE * bool(row and look & TWICE)
-            if ghost and (
-                holds or not word.hides or focus.exists < NEVER
-            ):  # who has written it down has thought of the proof
+            barred = word.hides and not holds and focus.exists == NEVER
+            if ghost and not barred:  # who has written it down has thought of the proof
                 price += focus.beside // 3 * (not holds)
             elif look & ALIKE:
                 price += focus.effect * (row and holds)

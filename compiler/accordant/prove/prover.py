@@ -10,7 +10,8 @@ The order of the attempts is what measurements on Paxos, shard transfer and Raft
    the slice, then from all. It can't find that there is no proof, but soon finds one where there
    is: of the hundred obligations of Raft that the first glance leaves, all. Among these
    attempts, and longer after them, comes the *chase* (see `chase`), which is not put off by many
-   hypotheses. Where it finds a state in which the obligation fails, little else is tried.
+   hypotheses, and the frugal one (see `frugal`), which is good at logs. Where one finds a state in
+   which the obligation fails, little else is tried.
 3. The *plain* hypotheses: of those that say that something exists, and are on a cycle for it,
    the obligation's own property alone. Two such hypotheses feed each other without end. That
    proves of consistent hashing that each point has an owner, and each virtual node a neighbour.
