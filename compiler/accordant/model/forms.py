@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from typing import Final, Literal, assert_never
 
 from accordant.model.layout import Flat, leaves
+from accordant.model.operations import joined, operation
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
@@ -28,8 +29,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -85,6 +88,10 @@ def rebuild(term: Term, change: Callable[[Term], Term]) -> Term:
         return at_most(change(term.left), change(term.right))
     if type(term) is Sum:
         return summation(term.variables, change(term.body))
+    if type(term) is Operation:
+        return operation(term.operator, map(change, term.arguments), term.sort, term.position)
+    if type(term) is Join:
+        return joined(term.variables, change(term.body))
     assert_never(term)
 
 
@@ -101,12 +108,14 @@ def rename(term: Term, fresh: Callable[[Var], Var], free: Mapping[Var, Term]) ->
     """
     if type(term) is Var:
         return free.get(term, term)
-    if type(term) is Quantified or type(term) is Sum:
+    if type(term) is Quantified or type(term) is Sum or type(term) is Join:
         renamed = tuple([fresh(variable) for variable in term.variables])
         inner = {**free, **dict(zip(term.variables, renamed, strict=True))}
         body = rename(term.body, fresh, inner)
         if isinstance(term, Sum):
             return summation(renamed, body)
+        if isinstance(term, Join):
+            return joined(renamed, body)
         return quantified(term.kind, renamed, body)
     return rebuild(term, lambda child: rename(child, fresh, free))
 
@@ -143,7 +152,7 @@ def lift_conditionals(term: Term) -> Term:
     body of a `Sum` stays as it is: what depends on its variables can't leave it. So does an atom
     with many conditional integers, each of which would double the formula.
     """
-    if isinstance(term, (Apply, Equal, AtMost)):
+    if isinstance(term, (Apply, Equal, AtMost, Operation)):
         return _lift_atom(term)
     return rebuild(term, lift_conditionals)
 
@@ -153,13 +162,13 @@ _LIFTED: Final = 4
 
 
 def _integer_conditionals(term: Term) -> set[Term]:
-    if type(term) is Sum or type(term) is Quantified:
+    if type(term) is Sum or type(term) is Quantified or type(term) is Join:
         return set()
     found: set[Term] = {term} if type(term) is Ite and term.sort == INT else set()
     return found.union(*map(_integer_conditionals, children(term)))
 
 
-def _lift_atom(atom: Apply | Equal | AtMost) -> Term:
+def _lift_atom(atom: Apply | Equal | AtMost | Operation) -> Term:
     for found in map(_first_formula, children(atom)):
         if isinstance(found, Ite) and found.sort != BOOL:
             condition, then, otherwise = found.condition, found.then, found.otherwise
@@ -179,7 +188,7 @@ def _lift_atom(atom: Apply | Equal | AtMost) -> Term:
 
 def _first_formula(term: Term) -> Term | None:
     """Return an argument inside `term` (or itself) that is to be lifted."""
-    if isinstance(term, Sum):
+    if isinstance(term, Sum | Join):
         return None
     if isinstance(term, Ite) or (term.sort == BOOL and not isinstance(term, (Var, Truth))):
         return term
@@ -239,10 +248,10 @@ def negation_normal(term: Term, positive: bool = True) -> Term:
     Conditionals must have been lifted out of atoms.
     """
     match term:
-        case Var() | Truth() | Element() | Apply() | Equal() | AtMost():
+        case Var() | Truth() | Element() | Apply() | Equal() | AtMost() | Operation():
             return term if positive else negation(term)
-        case Number() | Arithmetic() | Sum():
-            raise ValueError("an integer has no negation normal form")
+        case Number() | Arithmetic() | Sum() | Join():
+            raise ValueError("only a formula has a negation normal form")
         case Not(operand=operand):
             return negation_normal(operand, not positive)
         case And(operands=operands):

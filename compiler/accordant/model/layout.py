@@ -37,7 +37,36 @@ class Product(Struct, frozen=True):
     names: tuple[str, ...] = ()
 
 
-Flat: TypeAlias = Union[Leaf, Product]
+class Variant(Struct, frozen=True):
+    """A value of the union `name`, or an option: a column of sort `tag`, then those of each case.
+
+    The tag of a union is an enum whose members are the `record` names of its `cases`. An option has
+    no name, a Boolean tag and one case, its content. `blanks` has a term for each column after the
+    tag: what it holds unless its case is the present one (see `tags`).
+    """
+
+    tag: Sort
+    cases: tuple[Flat, ...]
+    blanks: tuple[Term, ...]
+    name: str | None = None
+
+    @property
+    def labels(self) -> tuple[str | bool, ...]:
+        """The value of the tag for each case."""
+        if self.name is None:
+            return (True,)
+        return tuple(case.record or "" for case in self.cases if isinstance(case, Product))
+
+    def split(
+        self, payload: Sequence[_Column]
+    ) -> Iterator[tuple[str | bool, Flat, tuple[_Column, ...]]]:
+        """Yield each case's label, shape and share of the columns after the tag."""
+        columns = iter(payload)
+        for label, case in zip(self.labels, self.cases, strict=True):
+            yield label, case, tuple(islice(columns, len(leaves(case))))
+
+
+Flat: TypeAlias = Union[Leaf, Product, Variant]
 
 
 def leaves(shape: Flat) -> tuple[Sort, ...]:
@@ -47,13 +76,24 @@ def leaves(shape: Flat) -> tuple[Sort, ...]:
             return (sort,)
         case Product(parts=parts):
             return tuple(sort for part in parts for sort in leaves(part))
+        case Variant(tag=tag, cases=cases):
+            return (tag, *(sort for case in cases for sort in leaves(case)))
 
 
 def flat_text(shape: Flat, columns: Iterable[str]) -> str:
-    """Return a value of a shape as a spec writes it, given the texts of its columns."""
+    """Return a value of a shape as a spec writes it, given the texts of its columns.
+
+    The text of a tag is its member's name, `true` or `false`.
+    """
     columns = iter(columns)
     if isinstance(shape, Leaf):
         return next(columns)
+    if isinstance(shape, Variant):
+        tag = next(columns)
+        texts = [flat_text(case, columns) for case in shape.cases]
+        if shape.name is None:
+            return f"some {texts[0]}" if tag == "true" else "none"
+        return texts[shape.labels.index(tag)].removesuffix("()")
     return f"{shape.record or ''}({', '.join([flat_text(part, columns) for part in shape.parts])})"
 
 
@@ -92,7 +132,16 @@ class StoredMap(Struct, frozen=True):
     value: Stored
 
 
-Stored: TypeAlias = Union[StoredLeaf, StoredProduct, StoredOption, StoredSet, StoredMap]
+class StoredVariant(Struct, frozen=True):
+    """A union: each of `symbols`, applied to `(node, keys…)`, is one column of `shape`."""
+
+    symbols: tuple[Symbol, ...]
+    shape: Variant
+
+
+Stored: TypeAlias = Union[
+    StoredLeaf, StoredProduct, StoredOption, StoredSet, StoredMap, StoredVariant
+]
 
 
 class VariableLayout(Placed, frozen=True):
@@ -195,3 +244,5 @@ def symbols_in(stored: Stored) -> Iterator[Symbol]:
                 yield from symbols_in(part)
         case StoredMap(value=value):
             yield from symbols_in(value)
+        case StoredVariant(symbols=symbols):
+            yield from symbols

@@ -17,8 +17,8 @@ from typing import Any, TypeAlias, TypeVar, Union, final, get_args
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
-from accordant.model.layout import Flat
-from accordant.model.term import INT, Sort, Symbol
+from accordant.model.layout import Flat, leaves
+from accordant.model.term import INT, Sort, Symbol, Term
 
 
 class _Declared(Placed, frozen=True, kw_only=True):
@@ -131,8 +131,39 @@ class IntegerSort(_Declared, frozen=True):
         return self.parameters
 
 
+@final
+class ListSort(_Declared, frozen=True):
+    """All finite lists of `element`s. Like integers they are computed, by `term.Operation`."""
+
+    sort: Sort
+    element: Flat
+
+    atomic, composite, symmetric, grows, truncated = False, False, False, True, True
+
+
+@final
+class MapSort(_Declared, frozen=True):
+    """All finite partial functions from `key` to `value`, computed by `term.Operation`.
+
+    A map of the language is the entries that differ from `default`, which has a closed term per
+    column of the value. A set inside another value is a map whose `value` is None.
+    """
+
+    sort: Sort
+    key: Flat
+    value: Flat | None = None
+    default: tuple[Term, ...] = ()
+
+    atomic, composite, symmetric, grows, truncated = False, False, False, True, True
+
+    @property
+    def value_sorts(self) -> tuple[Sort, ...]:
+        """The sorts of the value's columns."""
+        return () if self.value is None else leaves(self.value)
+
+
 DeclaredSort: TypeAlias = Union[
-    RoleSort, OpaqueSort, OrderedSort, EnumSort, QuorumSort, SetSort, IntegerSort
+    RoleSort, OpaqueSort, OrderedSort, EnumSort, QuorumSort, SetSort, IntegerSort, ListSort, MapSort
 ]
 SortKind = TypeVar("SortKind", bound=DeclaredSort)
 

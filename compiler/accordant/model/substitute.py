@@ -8,6 +8,7 @@ from accordant.model.forms import rebuild
 from accordant.model.term import (
     And,
     Equal,
+    Join,
     Quantified,
     Sum,
     Term,
@@ -29,7 +30,7 @@ def substitute(term: Term, mapping: Mapping[Var, Term]) -> Term:
         return term
     if type(term) is Var:
         return mapping.get(term, term)
-    if type(term) is Quantified or type(term) is Sum:
+    if type(term) is Quantified or type(term) is Sum or type(term) is Join:
         mapping = {v: t for v, t in mapping.items() if v not in term.variables}
     return rebuild(term, lambda child: substitute(child, mapping))
 
@@ -37,7 +38,7 @@ def substitute(term: Term, mapping: Mapping[Var, Term]) -> Term:
 def bound_variables(term: Term) -> frozenset[Var]:
     """Return the variables that some quantifier or sum in `term` binds."""
     return frozenset(
-        v for t in subterms(term) if isinstance(t, Quantified | Sum) for v in t.variables
+        v for t in subterms(term) if isinstance(t, Quantified | Sum | Join) for v in t.variables
     )
 
 

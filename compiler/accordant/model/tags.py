@@ -10,13 +10,18 @@ searches that start from an arbitrary state require it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import assert_never
 
+from accordant.model.layout import Flat, Leaf, Product, leaves
+from accordant.model.operations import empty
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -25,6 +30,7 @@ from accordant.model.sorts import (
 )
 from accordant.model.system import Model, Property
 from accordant.model.term import (
+    TRUE,
     ZERO,
     Apply,
     Element,
@@ -36,6 +42,7 @@ from accordant.model.term import (
     equal,
     forall,
     implication,
+    ite,
 )
 
 
@@ -48,9 +55,30 @@ def blank_of(declaration: DeclaredSort) -> Term | None:
             return Apply(constant, ())
         case IntegerSort():
             return ZERO
+        case ListSort() | MapSort():
+            return empty(declaration.sort)
         case RoleSort() | OpaqueSort() | QuorumSort() | SetSort():
             return None if declaration.blank is None else Apply(declaration.blank, ())
     assert_never(declaration)
+
+
+def has_label(tag: Term, label: str | bool) -> Term:
+    """Return the formula that the tag of a `Variant` selects the case with that label."""
+    return equal(tag, Element(label, tag.sort)) if isinstance(label, str) else tag
+
+
+def padded(shape: Flat, columns: Sequence[Term]) -> Term:
+    """Return the formula that columns are a value of a shape: the unused ones are blank."""
+    if isinstance(shape, Leaf):
+        return TRUE
+    if isinstance(shape, Product):
+        rest = iter(columns)
+        return conjunction(padded(p, tuple(islice(rest, len(leaves(p))))) for p in shape.parts)
+    cases = zip(shape.split(columns[1:]), shape.split(shape.blanks), strict=True)
+    return conjunction(
+        ite(has_label(columns[0], label), padded(case, own), conjunction(map(equal, own, blanks)))
+        for (label, case, own), (_, _, blanks) in cases
+    )
 
 
 def paddings(model: Model) -> Iterator[tuple[Symbol, tuple[Var, ...], Term]]:
@@ -58,16 +86,16 @@ def paddings(model: Model) -> Iterator[tuple[Symbol, tuple[Var, ...], Term]]:
     for signature in (*model.messages, *model.requests, *model.outputs):
         for history in signature.histories if signature.tagged else ():
             row = tuple(Var(f"x{i}", sort) for i, sort in enumerate(history.symbol.arguments))
-            padded = (
+            blank = (
                 disjunction((tag, conjunction(map(equal, payload, field.blanks))))
                 for field, tag, payload in signature.split(history, row)
                 if isinstance(tag, Var)
             )
-            yield history.symbol, row, conjunction(padded)
+            yield history.symbol, row, conjunction(blank)
 
 
 def padding_invariants(model: Model) -> Iterator[Property]:
     """Yield the invariants that unused payload columns are blank."""
-    for symbol, row, padded in paddings(model):
-        formula = forall(row, implication(Apply(symbol, row), padded))
+    for symbol, row, holds in paddings(model):
+        formula = forall(row, implication(Apply(symbol, row), holds))
         yield Property("invariant", f"padded {symbol.name}", formula)

@@ -261,9 +261,56 @@ class Sum(_Node, frozen=True):
         return INT
 
 
+Function: TypeAlias = Literal[
+    "empty", "unit", "entry", "+", "slice", "length", "at", "get", "contains", "prefix"
+]  # fmt: skip
+
+
+@final
+class Operation(_Node, frozen=True):
+    """An operation on lists and maps (`ListSort`, `MapSort`), with a result of `sort`.
+
+    Elements, keys and values are given and read by their columns.
+
+    - `empty()`: the empty list or map.
+    - `unit(columns…)`: the list of one element.
+    - `entry(columns…)`: the map with one entry; the first `position` columns are its key.
+    - `+(a, b)`: lists concatenated; of maps, the entries of `b` and those of `a` for other keys.
+    - `slice(xs, i, j)`: Python's `xs[max(i, 0):max(j, 0)]`.
+    - `length(c)`: the number of elements or entries.
+    - `at(xs, i)`: column `position` of element `i`, from 0. Out of range, it is a value of which
+      nothing may be assumed; evaluators take false, 0, an empty value or a carrier's first element.
+    - `get(m, key…, default)`: column `position` of the key's value, or `default` without an entry.
+    - `contains(c, columns…)`: whether a list has that element, or a map an entry for that key.
+    - `prefix(a, b)`: whether the list `b` starts with `a`.
+    """
+
+    operator: Function
+    arguments: tuple[Term, ...]
+    sort: Sort
+    position: int = 0
+
+
+@final
+class Join(_Node, frozen=True):
+    """The `+` of a list or map `body` over all values of `variables`: a comprehension.
+
+    The variables are guarded like those of a `Sum`, so only finitely many bodies are not empty. A
+    list has one variable, an integer, taken in ascending order. The bodies of a map agree wherever
+    they share a key, so their order does not matter.
+    """
+
+    variables: tuple[Var, ...]
+    body: Term
+
+    @property
+    def sort(self) -> Sort:
+        return self.body.sort
+
+
 Term: TypeAlias = Union[
     Var, Truth, Element, Apply, Equal, Not, And, Or, Implies, Iff, Ite, Quantified,
-    Number, Arithmetic, AtMost, Sum,
+    Number, Arithmetic, AtMost, Sum, Operation, Join,
 ]  # fmt: skip
 
 TRUE = Truth(True)
@@ -494,8 +541,10 @@ def children(term: Term) -> tuple[Term, ...]:
         return ()
     if type(term) is Arithmetic or type(term) is AtMost:
         return (term.left, term.right)
-    if type(term) is Sum:
+    if type(term) is Sum or type(term) is Join:
         return (term.body,)
+    if type(term) is Operation:
+        return term.arguments
     assert_never(term)
 
 
@@ -528,7 +577,7 @@ def free_variables(term: Term) -> frozenset[Var]:
     for current in terms:
         if type(current) is Var:
             found.add(current)
-        elif type(current) is Quantified or type(current) is Sum:
+        elif type(current) is Quantified or type(current) is Sum or type(current) is Join:
             found |= free_variables(current.body).difference(current.variables)
         else:
             terms += children(current)
@@ -546,9 +595,9 @@ def free_among(variables: Iterable[Var], term: Term) -> set[Var]:
             if current in missing:
                 missing.discard(current)
                 found.add(current)
-        elif (type(current) is Quantified or type(current) is Sum) and not missing.isdisjoint(
-            current.variables
-        ):
+        elif (
+            type(current) is Quantified or type(current) is Sum or type(current) is Join
+        ) and not missing.isdisjoint(current.variables):
             inner = free_among(missing.difference(current.variables), current.body)
             found |= inner
             missing -= inner

@@ -16,6 +16,8 @@ from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -63,7 +65,9 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
+    Operation,
     Or,
     Quantified,
     Sum,
@@ -187,7 +191,7 @@ def _strength(term: Term) -> int:
             return _SUM if operator in ("+", "-") else _PRODUCT
         case Apply(symbol=symbol):
             return _COMPARISON if _infix(symbol) else _ATOM
-        case Var() | Truth() | Element() | Ite() | terms.Number() | Sum():
+        case Var() | Truth() | Element() | Ite() | terms.Number() | Sum() | Operation() | Join():
             return _ATOM
     assert_never(term)
 
@@ -232,6 +236,12 @@ def _flat_open(term: Term) -> str:
             return f"{_flat(left, _SUM)} > {_flat(right, _SUM)}"
         case Sum(variables=variables, body=body):
             return f"sum({_variables(variables)}. {_flat(body, _QUANTIFIER)})"
+        case Join(variables=variables, body=body):
+            return f"join({_variables(variables)}. {_flat(body, _QUANTIFIER)})"
+        case Operation(operator=function, arguments=arguments):
+            name = "concat" if function == "+" else function
+            column = f".{term.position}" if term.position else ""
+            return f"{name}{column}({', '.join(_flat(a, _QUANTIFIER) for a in arguments)})"
         case Not(operand=Equal(left=left, right=right)):
             return f"{_flat(left, _SUM)} != {_flat(right, _SUM)}"
         case Not(operand=operand):
@@ -304,7 +314,7 @@ def _lines(term: Term, least: int, width: int) -> list[str]:
             return _call(symbol.name, arguments, width)
         case Var() | Truth() | Element() | Apply() | Equal() | Not():
             return [flat]
-        case terms.Number() | terms.Arithmetic() | AtMost() | Sum():
+        case terms.Number() | terms.Arithmetic() | AtMost() | Sum() | Operation() | Join():
             return [flat]
         case _:
             assert_never(term)
@@ -359,7 +369,7 @@ def _sort(declaration: DeclaredSort, quorums: Sequence[QuorumLayout]) -> str:
                 if quorum.sort == sort:
                     return f"quorum {sort} of {quorum.of}: {show_condition(quorum.threshold)}"
             return f"quorum {sort}"
-        case SetSort() | IntegerSort():
+        case SetSort() | IntegerSort() | ListSort() | MapSort():
             return str(sort)
     assert_never(declaration)
 

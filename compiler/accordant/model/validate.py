@@ -22,6 +22,7 @@ from accordant.model.layout import (
     StoredOption,
     StoredProduct,
     StoredSet,
+    StoredVariant,
     field_sorts,
     leaves,
 )
@@ -29,6 +30,8 @@ from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -65,7 +68,9 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -189,6 +194,14 @@ class _Validator:
                     yield from signature(parameter, INT)
                     if parameter.declared not in self._parameters:
                         yield f"{where}: {parameter} is not a parameter"
+            case ListSort(element=element):
+                for column in (INT, *leaves(element)):
+                    yield from self._known_sort(column, where)
+            case MapSort(key=key, default=default):
+                for column in (*leaves(key), *declaration.value_sorts):
+                    yield from self._known_sort(column, where)
+                if tuple(column.sort for column in default) != declaration.value_sorts:
+                    yield f"{where}: its default is not a value"
             case _:
                 assert_never(declaration)
 
@@ -267,8 +280,45 @@ class _Validator:
                 if not variables or len(set(variables)) < len(variables):
                     yield f"{where}: a sum whose variables are missing or repeated"
                 yield from self._integers((body,), where)
+            case Operation(operator=function, arguments=arguments):
+                yield from self._terms(arguments, where)
+                if (*(a.sort for a in arguments), term.sort) != self._signature(term):
+                    yield f"{where}: `{function}` has arguments or a result of other sorts"
+            case Join(variables=variables, body=body):
+                yield from self._terms((*variables, body), where)
+                of = self._sorts.get(body.sort)
+                if not isinstance(of, ListSort | MapSort):
+                    yield f"{where}: a join of {body.sort}"
+                elif isinstance(of, ListSort) and [v.sort for v in variables] != [INT]:
+                    yield f"{where}: a list that is not joined over one integer"
             case _:
                 assert_never(term)
+
+    def _signature(self, term: Operation) -> tuple[Sort, ...] | None:
+        """Return the sorts that an operation's arguments and result must have."""
+        builds = term.operator in ("empty", "unit", "entry") or not term.arguments
+        sort = term.sort if builds else term.arguments[0].sort
+        of = self._sorts.get(sort)
+        column = slice(term.position, term.position + 1)
+        common = {"empty": (sort,), "+": (sort, sort, sort), "length": (sort, INT)}
+        own: dict[str, tuple[Sort, ...]]
+        if isinstance(of, ListSort):
+            element = leaves(of.element)
+            own = {
+                "unit": (*element, sort),
+                "slice": (sort, INT, INT, sort),
+                "at": (sort, INT, *element[column]),
+                "contains": (sort, *element, BOOL),
+                "prefix": (sort, sort, BOOL),
+            }
+        elif isinstance(of, MapSort):
+            key, value = leaves(of.key), of.value_sorts
+            own = {"get": (sort, *key, *value[column] * 2), "contains": (sort, *key, BOOL)}
+            if term.position == len(key):
+                own["entry"] = (*key, *value, sort)
+        else:
+            return None
+        return (common | own).get(term.operator)
 
     def _integers(self, operands: Iterable[Term], where: str) -> Iterator[str]:
         for term in operands:
@@ -514,6 +564,11 @@ class _Validator:
                     yield f"{where}: a record with other fields than parts"
                 for part in parts:
                     yield from self._stored_flaws(part, prefix, mutable, where)
+            case StoredVariant(symbols=symbols, shape=shape):
+                if tuple(symbol.result for symbol in symbols) != leaves(shape):
+                    yield f"{where}: a union with other symbols than columns"
+                for symbol in symbols:
+                    yield from self._placed(symbol, prefix, mutable, where)
             case _:
                 assert_never(stored)
 
