@@ -25,6 +25,8 @@ from accordant.check.types import (
     BoolType,
     EnumType,
     IntType,
+    ListType,
+    MapType,
     OpaqueType,
     OptionType,
     OrderedType,
@@ -34,6 +36,7 @@ from accordant.check.types import (
     SetType,
     TupleType,
     Type,
+    UnionType,
 )
 from accordant.diagnostics import Source, Span
 from accordant.diagnostics.placed import Placed
@@ -107,7 +110,7 @@ class Output(Placed, frozen=True):
 
 
 class Question(Placed, frozen=True):
-    """`ask q(…): T`: a question to the application; the answer is flat."""
+    """`ask q(…): T`: a question to the application; it holds no collection."""
 
     name: str
     fields: tuple[Field, ...]
@@ -117,7 +120,7 @@ class Question(Placed, frozen=True):
 
 
 class Timer(Placed, frozen=True):
-    """`timer t(…) after LOW to HIGH`: milliseconds; fields are flat."""
+    """`timer t(…) after LOW to HIGH`: milliseconds; fields hold no collection."""
 
     name: str
     role: RoleType
@@ -411,7 +414,7 @@ class Logical(Placed, frozen=True):
 class Compare(Placed, frozen=True):
     """`= != < <= > >=`; both sides have one type. The last four need an order (`has_order`).
 
-    Options, sets, records and tuples may be compared for equality; maps only in formulas.
+    Values of any type may be compared for equality, which is extensional.
     """
 
     operator: Literal["=", "!=", "<", "<=", ">", ">="]
@@ -422,7 +425,7 @@ class Compare(Placed, frozen=True):
 
 
 class Member(Placed, frozen=True):
-    """`e in s`, where `s` is a set or a quorum."""
+    """`e in s`, where `s` is a set, a list or a quorum."""
 
     element: Expression
     set: Expression
@@ -497,7 +500,7 @@ class Quantified(Placed, frozen=True):
 
 
 class QuantifiedIn(Placed, frozen=True):
-    """`forall x in s: e` or `exists x in s: e` over a set (not a quorum, in code).
+    """`forall x in s: e` or `exists x in s: e` over a set, a list or (in formulas) a quorum.
 
     `parts` are names for the parts of `binding`, if it was written as a pattern.
     """
@@ -610,7 +613,8 @@ class Size(Placed, frozen=True):
 class Range(Struct, frozen=True):
     """`x in s` in a generator, or (`domain` is None) `x: T`.
 
-    `parts` are names for the parts of `binding`, if it was written as a pattern.
+    `parts` are names for the parts of `binding`, if it was written as a pattern. A `domain` that is
+    a list yields an element once per position, so repeated elements count repeatedly in a sum.
     """
 
     binding: Binding
@@ -649,7 +653,7 @@ class Best(Placed, frozen=True):
     """`max(s)` or `min(s)`: an element of `set` with the greatest or least `key`; only in code.
 
     `key` is over `each`, and None where elements are compared themselves. Without a `default` it is
-    a proof obligation that the set is not empty.
+    a proof obligation that the set is not empty. `set` may be a list.
     """
 
     type: Type
@@ -668,6 +672,145 @@ class Conditional(Placed, frozen=True):
     condition: Expression
     then: Expression
     otherwise: Expression
+    span: Span
+
+
+class ListValue(Placed, frozen=True):
+    """`[a, b]` or `[]`."""
+
+    type: ListType
+    elements: tuple[Expression, ...]
+    span: Span
+
+
+class Concat(Placed, frozen=True):
+    """`xs + ys`, of two lists."""
+
+    type: ListType
+    left: Expression
+    right: Expression
+    span: Span
+
+
+class Length(Placed, frozen=True):
+    """`len(xs)` of a list."""
+
+    list: Expression
+    span: Span
+    type: IntType = INT
+
+
+class Element(Placed, frozen=True):
+    """`xs[i]`, where `index` always counts from the front.
+
+    In code, `0 <= index < len(list)` is a proof obligation. In a formula, the smallest enclosing
+    condition is false otherwise. For `xs[-2]`, `index` is `len(xs) - 2` and `from_end` is 2.
+    """
+
+    type: Type
+    list: Expression
+    index: Expression
+    span: Span
+    from_end: int = 0
+
+
+class Slice(Placed, frozen=True):
+    """`xs[start:stop]` as in Python: bounds are clamped, and negative ones count from the end."""
+
+    type: ListType
+    list: Expression
+    start: Expression | None
+    stop: Expression | None
+    span: Span
+
+
+class IsPrefix(Placed, frozen=True):
+    """`is_prefix(left, right)`; also written `left = right[:len(left)]`."""
+
+    left: Expression
+    right: Expression
+    span: Span
+    type: BoolType = BOOL
+
+
+class Interval(Placed, frozen=True):
+    """`range(start, stop)`: the *set* of the integers with `start <= i < stop`."""
+
+    start: Expression
+    stop: Expression
+    span: Span
+    type: SetType = SetType(INT)
+
+
+class ListOf(Placed, frozen=True):
+    """`[e for x in xs where c]`. The domain is a list, or an `Interval` in ascending order."""
+
+    type: ListType
+    each: Range
+    condition: Expression | None
+    element: Expression
+    span: Span
+
+
+class EmptyMap(Placed, frozen=True):
+    """`{}` as a map: every key has the default of the value type."""
+
+    type: MapType
+    span: Span
+
+
+class MapOf(Placed, frozen=True):
+    """`{k: e for k in s where c}`. The key is `each.binding`; other keys have the default."""
+
+    type: MapType
+    each: Range
+    condition: Expression | None
+    element: Expression
+    span: Span
+
+
+class Updated(Placed, frozen=True):
+    """A map or list that has `value` at `key`, and otherwise equals `subject`.
+
+    For a list, `key` is an index with the same obligation as that of an `Element`; in a ghost
+    assignment, an index out of range leaves the list unchanged.
+    """
+
+    type: MapType | ListType
+    subject: Expression
+    key: Expression
+    value: Expression
+    span: Span
+
+
+class UnionValue(Placed, frozen=True):
+    """`Put(k, v)` or `Noop`; `case` is one of `type.cases`."""
+
+    type: UnionType
+    case: RecordType
+    parts: tuple[Expression, ...]
+    span: Span
+
+
+class IsCase(Placed, frozen=True):
+    """`e is Put`, of a union. Patterns and `match` become `If`, `IsCase`, `Let` and `Content`."""
+
+    subject: Expression
+    case: RecordType
+    span: Span
+    type: BoolType = BOOL
+
+
+class Content(Placed, frozen=True):
+    """The content of an option, or a union's value as the record of its case, which is `type`.
+
+    An `IsSome` or `IsCase` to its left (in short-circuit order) or around it has established the
+    case, so it has no obligation, and its value in any other case is never observed. The content of
+    a union occurs only as the subject of a `FieldOf`.
+    """
+
+    type: Type
+    subject: Expression
     span: Span
 
 
@@ -694,6 +837,8 @@ Condition: TypeAlias = Union[
     QuantifiedIn,
     Sent,
     CallDefinition,
+    IsPrefix,
+    IsCase,
 ]
 """What is made of other expressions and true or false."""
 
@@ -731,6 +876,18 @@ Expression: TypeAlias = Union[
     Best,
     Conditional,
     Survives,
+    ListValue,
+    Concat,
+    Length,
+    Element,
+    Slice,
+    Interval,
+    ListOf,
+    EmptyMap,
+    MapOf,
+    Updated,
+    UnionValue,
+    Content,
 ]
 
 
@@ -776,6 +933,10 @@ class Assign(Placed, frozen=True):
     the value has the type of the place; `add` and `remove` take an element of the set there,
     `union` and `difference` a set. `ghost`: the variable is a ghost, so the statement is not
     in the generated code. `node` is None for a protocol's ghost and `SelfNode` else.
+
+    Keys lead only through maps, starting at the variable. Any other part is assigned by a `set` of
+    the whole: `xs[i] := x` has the value `Updated(xs, i, x)`, and `xs += ys` has `Concat(xs, ys)`.
+    The place may itself be a map, and then all its entries are replaced.
     """
 
     variable: Variable
@@ -831,7 +992,7 @@ class Let(Placed, frozen=True):
 
 
 class For(Placed, frozen=True):
-    """`for p in s:` over a set; the rounds happen at once.
+    """`for p in s:` over a set, or the positions of a list; the rounds happen at once.
 
     The checker has made sure that no round reads what another writes: the body holds only
     sends, outputs, timers, additions to and removals from sets, assignments to a map at keys
@@ -879,7 +1040,7 @@ class Emit(Placed, frozen=True):
 
 
 class PickFrom(Placed, frozen=True):
-    """`pick x in s where e`, from a set.
+    """`pick x in s where e`, from a set or list.
 
     `parts` are names for the parts of `binding`, if it was written as a pattern.
     """
@@ -1144,6 +1305,7 @@ class Protocol(Placed, frozen=True):
     assumptions: tuple[Property, ...] = ()  # about constants
     integers: bool = False  # whether any occur, other than in thresholds and their assumptions
     imports: tuple[Source, ...] = ()  # the other files that were read
+    unions: tuple[UnionType, ...] = ()
 
 
 def walk(node: object) -> Iterator[object]:

@@ -1,14 +1,17 @@
 """The types of the language, resolved.
 
 A type is *flat* if its values are a fixed number of elements of sorts: `bool`, `int`, enums,
-roles, opaque, ordered and quorum types, and records and tuples of flat types. Contents of options,
-elements of sets, keys of maps and fields of messages are flat (a message's field may also be
-an option or a set of a flat type); values of maps may be anything. So every variable is a bundle of
-first-order functions and relations, and nothing in a spec needs a second order.
+roles, opaque, ordered and quorum types, and records and tuples of flat types. Options and unions
+add a choice of cases; lists, sets and maps are *collections*.
+
+Types nest freely, with these limits: none is recursive; an option holds no option directly; keys of
+maps, timers and questions hold no collection; and the values of a map have a default, unless the
+map is a variable or directly the value of such a map.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import TypeAlias
 
 from msgspec import Struct
@@ -103,6 +106,20 @@ class RecordType(Placed, frozen=True):
         return self.name
 
 
+class UnionType(Placed, frozen=True):
+    """A tagged union. Each case is described by a record, which has the case's name and fields.
+
+    Those records are not in `Protocol.records`, and may have no fields.
+    """
+
+    name: str
+    cases: tuple[RecordType, ...]
+    span: Span
+
+    def __str__(self) -> str:
+        return self.name
+
+
 class TupleType(Struct, frozen=True):
     """`(T, U)`."""
 
@@ -130,6 +147,15 @@ class SetType(Struct, frozen=True):
         return f"set {self.element}"
 
 
+class ListType(Struct, frozen=True):
+    """`list T`."""
+
+    element: Type
+
+    def __str__(self) -> str:
+        return f"list {self.element}"
+
+
 class MapType(Struct, frozen=True):
     """`map K to V`: total, every key has the default of `V` until it is assigned."""
 
@@ -142,7 +168,7 @@ class MapType(Struct, frozen=True):
 
 Type: TypeAlias = (
     "BoolType | IntType | EnumType | RoleType | OpaqueType | OrderedType | QuorumType"
-    " | RecordType | TupleType | OptionType | SetType | MapType"
+    " | RecordType | TupleType | OptionType | SetType | MapType | ListType | UnionType"
 )
 
 BOOL = BoolType()
@@ -156,7 +182,7 @@ def is_flat(type_: Type) -> bool:
             return all(is_flat(field_type) for _, field_type in fields)
         case TupleType(parts=parts):
             return all(is_flat(part) for part in parts)
-        case OptionType() | SetType() | MapType():
+        case OptionType() | UnionType() | ListType() | SetType() | MapType():
             return False
         case _:
             return True
@@ -165,8 +191,8 @@ def is_flat(type_: Type) -> bool:
 def has_default(type_: Type) -> bool:
     """Whether a variable of `type_` may stand without an initial value.
 
-    `bool` is false, `int` 0, an ordered type `zero`, an option `none`, a set or map empty; a record
-    or tuple has a default if each of its parts has.
+    `bool` is false, `int` 0, an ordered type `zero`, an option `none`, a collection empty; a record
+    or tuple has a default if each of its parts has. A union has none.
     """
     match type_:
         case RecordType(fields=fields):
@@ -175,16 +201,16 @@ def has_default(type_: Type) -> bool:
             return all(has_default(part) for part in parts)
         case MapType(value=value):
             return has_default(value)
-        case BoolType() | IntType() | OrderedType() | OptionType() | SetType():
+        case BoolType() | IntType() | OrderedType() | OptionType() | SetType() | ListType():
             return True
         case _:
             return False
 
 
 def element_type(type_: Type) -> Type:
-    """Return the type of the elements of a set or quorum."""
-    assert isinstance(type_, SetType | QuorumType)
-    return type_.element if isinstance(type_, SetType) else type_.of
+    """Return the type of the elements of a list, set or quorum."""
+    assert isinstance(type_, ListType | SetType | QuorumType)
+    return type_.of if isinstance(type_, QuorumType) else type_.element
 
 
 def has_order(type_: Type) -> bool:
@@ -203,6 +229,32 @@ def leaves(type_: Type) -> list[Type]:
     return [type_]
 
 
+def components(type_: Type) -> Iterator[Type]:
+    """Yield a type and every type inside it, outer ones first."""
+    yield type_
+    inner: tuple[Type, ...] = ()
+    match type_:
+        case RecordType(fields=fields):
+            inner = tuple(part for _, part in fields)
+        case UnionType(cases=cases):
+            inner = tuple(part for case in cases for _, part in case.fields)
+        case TupleType(parts=parts):
+            inner = parts
+        case OptionType(content=part) | SetType(element=part) | ListType(element=part):
+            inner = (part,)
+        case MapType(key=key, value=value):
+            inner = (key, value)
+        case _:
+            pass
+    for part in inner:
+        yield from components(part)
+
+
+def has_collection(type_: Type) -> bool:
+    """Whether a list, set or map occurs anywhere in a type."""
+    return any(isinstance(part, ListType | SetType | MapType) for part in components(type_))
+
+
 def has_integer(type_: Type) -> bool:
-    """Whether a flat type is `int`, or has a part that is."""
-    return INT in leaves(type_)
+    """Whether `int` occurs anywhere in a type."""
+    return INT in components(type_)

@@ -33,15 +33,16 @@ def parts(node: checked.Expression) -> tuple[checked.Expression, ...]:
             | checked.IntValue()
             | checked.IntName()
             | checked.Every()
+            | checked.EmptyMap()
         ):
             return ()
         case checked.Read():
             return () if node.node is None else (node.node,)
         case checked.SomeValue():
             return (node.content,)
-        case checked.TupleValue() | checked.RecordValue():
+        case checked.TupleValue() | checked.RecordValue() | checked.UnionValue():
             return node.parts
-        case checked.SetValue():
+        case checked.SetValue() | checked.ListValue():
             return node.elements
         case checked.Changed():
             return (node.set, node.value)
@@ -68,7 +69,7 @@ def parts(node: checked.Expression) -> tuple[checked.Expression, ...]:
             return tuple(part for part in inner if part is not None)
         case checked.InState() | checked.InPhase() | checked.IsFaulty():
             return (node.node,)
-        case checked.IsSome() | checked.Match():
+        case checked.IsSome() | checked.Match() | checked.IsCase() | checked.Content():
             return (node.subject,)
         case checked.Quantified():
             return (node.body,)
@@ -82,6 +83,21 @@ def parts(node: checked.Expression) -> tuple[checked.Expression, ...]:
             return node.arguments
         case checked.Call():
             return (*node.arguments, node.value)
+        case checked.Concat() | checked.IsPrefix():
+            return (node.left, node.right)
+        case checked.Length():
+            return (node.list,)
+        case checked.Element():
+            return (node.list, node.index)
+        case checked.Slice():
+            return tuple(part for part in (node.list, node.start, node.stop) if part is not None)
+        case checked.Interval():
+            return (node.start, node.stop)
+        case checked.ListOf() | checked.MapOf():
+            inner = (node.each.domain, node.condition, node.element)
+            return tuple(part for part in inner if part is not None)
+        case checked.Updated():
+            return (node.subject, node.key, node.value)
         case checked.Survives():
             return (node.crashes,)
         case _:
