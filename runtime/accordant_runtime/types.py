@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, TypeAlias, TypeVar, Union, assert_never
 
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.contract import Module
+from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.legacy_types import derive_table, from_annotation
 
 
@@ -82,6 +83,42 @@ class SetShape:
     element: Shape
 
 
+@dataclass(frozen=True, slots=True)
+class ListShape:
+    """A list: a `tuple` of any length."""
+
+    element: Shape
+
+
+@dataclass(frozen=True, slots=True)
+class MapShape:
+    """A map. Entries may be missing whose value is the default of its type.
+
+    A `frozen` map is a value: a `FrozenMap`, which never has such entries. The others are the
+    `dict`s of variables and constants.
+    """
+
+    key: Shape
+    value: Shape
+    frozen: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class UnionShape:
+    """A union: an instance of the class of one of its `cases`; `names` are theirs in the spec."""
+
+    name: str
+    names: tuple[str, ...]
+    cases: tuple[ClassShape, ...]
+
+    def index(self, value: object) -> int:
+        """Return the position of a value's case; `ValueError` if it is of none."""
+        for index, case in enumerate(self.cases):
+            if type(value) is case.make:
+                return index
+        raise ValueError(f"expected a case of {self.name}, got `{type(value).__name__}`")
+
+
 Shape: TypeAlias = Union[
     BoolShape,
     IntShape,
@@ -93,19 +130,13 @@ Shape: TypeAlias = Union[
     ClassShape,
     OptionShape,
     SetShape,
+    ListShape,
+    MapShape,
+    UnionShape,
 ]
 
-
-@dataclass(frozen=True, slots=True)
-class MapShape:
-    """A map. Of its entries those may be missing whose value is the default of its type."""
-
-    key: Shape
-    value: ConstantShape
-
-
-ConstantShape: TypeAlias = Union[Shape, MapShape]
-"""The shape of a constant. Nothing else that crosses the border holds a map."""
+ConstantShape: TypeAlias = Shape
+"""The shape of a constant or a variable; only these hold maps that are not frozen."""
 
 
 def has_default(shape: ConstantShape) -> bool:
@@ -113,9 +144,9 @@ def has_default(shape: ConstantShape) -> bool:
     match shape:
         case BoolShape() | IntShape() | IntegerShape():
             return True
-        case OptionShape() | SetShape() | ClassShape(ordered=True):
+        case OptionShape() | SetShape() | ListShape() | ClassShape(ordered=True):
             return True
-        case NodeShape() | OpaqueShape() | EnumShape():
+        case NodeShape() | OpaqueShape() | EnumShape() | UnionShape():
             return False
         case TupleShape(parts=parts) | ClassShape(parts=parts):
             return all(has_default(part) for part in parts)
@@ -123,6 +154,51 @@ def has_default(shape: ConstantShape) -> bool:
             return has_default(value)
         case _:
             assert_never(shape)
+
+
+def default(shape: Shape) -> Any:
+    """Return the immutable default value of a shape; `ValueError` unless it `has_default`."""
+    match shape:
+        case BoolShape():
+            return False
+        case IntShape() | IntegerShape():
+            return 0
+        case OptionShape():
+            return None
+        case SetShape():
+            return frozenset()
+        case ListShape():
+            return ()
+        case MapShape():
+            return FrozenMap()
+        case ClassShape(make=make, ordered=True, parts=parts):
+            return make(*(0, "")[: len(parts)])
+        case ClassShape(make=make, parts=parts):
+            return make(*map(default, parts))
+        case TupleShape(parts=parts):
+            return tuple(map(default, parts))
+        case NodeShape() | OpaqueShape() | EnumShape() | UnionShape():
+            raise ValueError(f"{shape} has no default")
+        case _:
+            assert_never(shape)
+
+
+def frozen_map(shape: MapShape, entries: Iterable[tuple[Any, Any]]) -> FrozenMap[Any, Any]:
+    """Return the value of a map with these entries: those with the default value are dropped."""
+    if not has_default(shape.value):
+        return FrozenMap(entries)
+    absent = default(shape.value)
+    return FrozenMap({key: value for key, value in dict(entries).items() if value != absent})
+
+
+def freeze(shape: Shape, value: Any) -> Any:
+    """Return a variable or constant as an immutable value, so that equal ones compare equal.
+
+    It is for maps without an initial value of their own, whose missing entries have the default.
+    """
+    if isinstance(shape, MapShape) and not shape.frozen:
+        return frozen_map(shape, ((key, freeze(shape.value, part)) for key, part in value.items()))
+    return frozenset(value) if isinstance(shape, SetShape) else value
 
 
 _T = TypeVar("_T")
@@ -193,14 +269,17 @@ class Types:
         return occurs(self.table)
 
     def of_class(self, class_: Any) -> ClassShape:
-        """Return the shape of a message, request, output, timer, question or record."""
+        """Return the shape of a message, request, output, timer, question, record or case."""
         if class_ not in self._classes:
             name = class_.__name__
             match self.table.get(name):
                 case ("ordered", *owner):
                     ordered, names = True, ("number", "owner")[: 1 + len(owner)]
                     parts = (IntShape(), *map(self._shape, owner))
-                case ("record" | "message" | "request" | "output" | "timer", {**fields}) | (
+                case (
+                    "record" | "case" | "message" | "request" | "output" | "timer",
+                    {**fields},
+                ) | (
                     "question",
                     {**fields},
                     _,
@@ -213,6 +292,11 @@ class Types:
                 raise TypeTableError(f"`TYPES` does not list the fields of the class `{name}`")
             self._classes[class_] = ClassShape(class_, ordered, names, parts)
         return self._classes[class_]
+
+    def unions(self) -> list[UnionShape]:
+        """Return the shapes of the module's unions."""
+        names = [name for name, entry in self.table.items() if entry[:1] == ("union",)]
+        return [shape for shape in map(self._shape, names) if isinstance(shape, UnionShape)]
 
     def answers(self) -> dict[str, Shape]:
         """Return the shape of the answer to each question, by its name in the spec."""
@@ -261,6 +345,10 @@ class Types:
                 return OptionShape(self._shape(content))
             case ("set", element):
                 return SetShape(self._shape(element))
+            case ("list", element):
+                return ListShape(self._shape(element))
+            case ("map", key, value):
+                return MapShape(self._shape(key), self._shape(value), frozen=True)
             case str(name):
                 match self.table.get(name), getattr(self._module, name, None):
                     case ("node", *roles), _ if all(r in list(self._module.ROLES) for r in roles):
@@ -273,6 +361,11 @@ class Types:
                         return EnumShape(class_)
                     case ("ordered" | "record", *_), type() as class_:
                         return self.of_class(class_)
+                    case ("union", {**cases}), _:
+                        classes = [getattr(self._module, str(c), None) for c in cases.values()]
+                        if all(isinstance(class_, type) for class_ in classes):
+                            shapes = tuple(map(self.of_class, classes))
+                            return UnionShape(name, tuple(map(str, cases)), shapes)
         raise self._unknown(type_)
 
     def _unknown(self, type_: object) -> TypeTableError:
