@@ -12,6 +12,8 @@ from accordant.model.term import (
     And,
     Apply,
     Equal,
+    Join,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -57,9 +59,11 @@ class Speech:
         match body:
             case Apply(symbol=symbol, arguments=arguments) if symbol in self.empty:
                 return frozenset(a for a in arguments if isinstance(a, Var))
+            case Operation(operator="contains", arguments=(Apply(), *columns)):
+                return frozenset(c for c in columns if isinstance(c, Var))
             case (
-                Equal(left=Var() as variable, right=Apply())
-                | Equal(left=Apply(), right=Var() as variable)
+                Equal(left=Var() as variable, right=Apply() | Operation(arguments=(Apply(), _)))
+                | Equal(left=Apply() | Operation(arguments=(Apply(), _)), right=Var() as variable)
             ):
                 return frozenset((variable,))
             case And(operands=operands):
@@ -76,7 +80,7 @@ class Speech:
 
         None if there is no such number. `below`: it is to hold for all values of something.
         """
-        if isinstance(formula, Sum):  # its body is not in normal form
+        if isinstance(formula, Sum | Join):  # its body is not in normal form
             return None if self.of_unused(formula) else 0
         found = 0
         if isinstance(formula, Quantified):

@@ -14,14 +14,17 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, assert_never
 
-from accordant.finite.candidates import Candidates
+from accordant.finite.bounds import contributes
+from accordant.finite.candidates import Candidates, operation_text
 from accordant.finite.counted import enough, is_counted
 from accordant.finite.indexes import Indexes
 from accordant.finite.integers import is_keyed, lookup
 from accordant.finite.joins import (
+    ENDLESS,
     Assign,
     Conjunct,
     Elements,
+    Members,
     Others,
     Planner,
     Rows,
@@ -30,7 +33,9 @@ from accordant.finite.joins import (
     cost_of_test,
     open_conjuncts,
 )
-from accordant.finite.normal import Normalizer, support
+from accordant.finite.normal import Normalizer, support, supported
+from accordant.finite.operations import join, members
+from accordant.finite.ranges import collection_sorts
 from accordant.finite.structure import Structure, Value
 from accordant.model.system import Model
 from accordant.model.term import (
@@ -45,8 +50,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -93,7 +100,7 @@ def compile_formula(
     """Return `term`, of any sort, as a function of a structure and `parameters`.
 
     Functions that are compiled with the same `indexes` share them. `sizes` are the carriers
-    known in advance, as `enum_sizes` gives them; they only help to plan.
+    known in advance, as `known_sizes` gives them. They are needed to quantify over lists or maps.
     """
     program = Program(parameters, indexes or Indexes(), sizes or {})
     result = program.expression(program.normalizer.term(term))
@@ -105,6 +112,11 @@ def compile_formula(
 def enum_sizes(model: Model) -> dict[Sort, int]:
     """Return the sizes of the enums of a model."""
     return {sort: len(elements) for sort, elements in model.enums.items()}
+
+
+def known_sizes(model: Model) -> dict[Sort, int]:
+    """Return the sizes that no instance changes: of enums, and `ENDLESS` for lists and maps."""
+    return enum_sizes(model) | dict.fromkeys(collection_sorts(model), ENDLESS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,10 +180,10 @@ class Program:
         self.lines: list[str] = []
         self.namespace: dict[str, object] = {"NOTHING": (), "ONCE": (None,)}
         self.idle: dict[Var, Var] = {}  # variables that matter only where another one is true
-        self.integers = Candidates(self)
+        self._planner = Planner(sizes)
+        self.integers = Candidates(self, self._planner.computed)
         self.yields = False  # whether the leaves of `collect` make the function a generator
         self._indexes = indexes
-        self._planner = Planner(sizes)
         self._parameters = tuple(parameters)
         self._prologue: list[str] = []
         self._functions: list[str] = []
@@ -223,6 +235,12 @@ class Program:
         if sort == BOOL:
             return "(False, True)"
         return self._fetch(("carrier", sort), "c", lambda key: f"carriers[{key}]", sort)
+
+    def first(self, sort: Sort) -> str:
+        """Return Python for `ranges.first_value`."""
+        if sort in (BOOL, INT):
+            return "False" if sort == BOOL else "0"
+        return self._fetch(("first", sort), "e", lambda key: f"carriers[{key}][0]", sort)
 
     def _value(self, symbol: Symbol) -> str:
         rows = self.function(symbol)
@@ -305,16 +323,21 @@ class Program:
             case AtMost(left=left, right=right):
                 return f"({self.expression(left)} <= {self.expression(right)})"
             case Sum():
-                return self._sum(term)
+                return f"sum({self._bodies(term)}.values())"
+            case Join():
+                return f"{self.constant(join)}({self.first(term.sort)}, {self._bodies(term)})"
+            case Operation():
+                return operation_text(self, term)
             case Implies() | Quantified():
                 raise AssertionError("not in normal form")
         assert_never(term)
 
-    def _sum(self, term: Sum) -> str:
-        """Return Python for a sum. A search may find a solution twice, so a dict collects them."""
+    def _bodies(self, term: Sum | Join) -> str:
+        """Return Python for the bodies by their variables: a dict, as a search may repeat one."""
         name, free = self._fresh("q"), sorted(free_variables(term), key=lambda v: v.name)
         call = f"{name}({', '.join(self._names[variable] for variable in free)})"
         self.integers.also_in(term.variables, term.body)
+        self.integers.relevant |= dict.fromkeys(term.variables, contributes(supported(term.body)))
 
         def leaf() -> list[str]:
             return [f"yield {self._row(term.variables)}, {self.expression(term.body)}"]
@@ -327,7 +350,7 @@ class Program:
         )
         self.yields = yields
         self._functions.extend(lines)
-        return f"sum(dict({call}).values())"
+        return f"dict({call})"
 
     def _count(self, term: Apply) -> str:
         """Return Python for whether enough things are so for a quorum of them."""
@@ -474,11 +497,13 @@ class Program:
                     self._rows(search, binder)
                 case Others():
                     self._others(search, binder)
+                case Members():
+                    self._members(search, binder)
                 case Elements(variable=variable):
-                    if variable.sort == INT:
+                    if variable.sort in self.integers.computed:
                         terms = [c.term for c in search.pending]
-                        terms += [d.formula for d in search.determined]
-                        elements = self.integers.of(variable, terms, search.bound)
+                        read = [d.formula for d in search.determined]
+                        elements = self.integers.of(variable, terms, search.bound, read)
                     else:
                         elements = self.carrier(variable.sort)
                     if self.idle.get(variable) in search.bound:
@@ -602,6 +627,20 @@ class Program:
             if i in others.targets:
                 self._bind(search, column)
         search.loop(f"for ({', '.join(names)}, _) in {rows}:")
+
+    def _members(self, search: _Search, found: Members) -> None:
+        row, tests = self._fresh("w"), []
+        search.loop(f"for {row} in {self.constant(members)}({self.expression(found.whole)}):")
+        for i, column in enumerate(found.columns):
+            if isinstance(column, Var) and column in search.unbound and column not in search.locked:
+                search.emit(f"{self.name(column)} = {row}[{i}]")
+                self._bind(search, column)
+            elif free_variables(column) <= search.bound:
+                tests.append(f"{row}[{i}] != {self.expression(column)}")
+        if tests:
+            search.emit(f"if {' or '.join(tests)}: continue")
+        if found.complete:
+            search.pending.remove(found.conjunct)
 
     def _rows(self, search: _Search, rows: Rows) -> None:
         if rows.complete:

@@ -4,17 +4,20 @@ It follows the definition of truth word for word, by recursion and with whole ca
 every quantifier, so that it can be checked by reading it. It is slow on purpose. `compiled`
 computes the same values quickly, and tests hold it to this one.
 
-Integer variables are guarded (see `integers`), so any set that contains the values that matter will
-do as their carrier.
+Variables over integers, lists and maps are guarded (see `integers` and `bounds`), so any set that
+contains the values that matter will do as their carrier.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from itertools import product
-from typing import assert_never, cast
+from typing import Any, assert_never, cast
 
-from accordant.finite.integers import OTHER, is_keyed, lookup, stored_integers
+from accordant.finite import operations
+from accordant.finite.bounds import contributes, spans
+from accordant.finite.integers import OTHER, is_keyed, lookup, sources
+from accordant.finite.ranges import Range, first_value
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.forms import numbered, rename
 from accordant.model.term import (
@@ -29,8 +32,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -41,7 +46,6 @@ from accordant.model.term import (
     Var,
     calculate,
     free_variables,
-    subterms,
     symbols_of,
 )
 
@@ -115,7 +119,41 @@ def evaluate(term: Term, structure: Structure, environment: Mapping[Var, Value])
         case Sum(body=body):
             inner = _environments(term, structure, environment)
             return sum(_integer(body, structure, one) for one in inner)
+        case Operation(arguments=arguments):
+            values = [evaluate(argument, structure, environment) for argument in arguments]
+            return _operate(term, values, structure)
+        case Join(variables=variables, body=body):
+            inner = _environments(term, structure, environment)
+            bodies = {tuple(e[v] for v in variables): evaluate(body, structure, e) for e in inner}
+            return operations.join(first_value(structure.carriers, term.sort), bodies)
     assert_never(term)
+
+
+def _operate(term: Operation, values: list[Any], structure: Structure) -> Value:
+    position = term.position
+    match term.operator:
+        case "empty":
+            return first_value(structure.carriers, term.sort)
+        case "unit":
+            return (tuple(values),)
+        case "entry":
+            return frozenset({(tuple(values[:position]), tuple(values[position:]))})
+        case "+":
+            return operations.plus(*values)
+        case "slice":
+            return operations.sliced(*values)
+        case "length":
+            return len(values[0])
+        case "at":
+            otherwise = first_value(structure.carriers, term.sort)
+            return operations.at(values[0], values[1], position, otherwise)
+        case "get":
+            return operations.get(values[0], tuple(values[1:-1]), position, values[-1])
+        case "contains":
+            return tuple(values[1:]) in operations.members(values[0])
+        case "prefix":
+            return operations.is_prefix(*values)
+    assert_never(term.operator)
 
 
 def _integer(term: Term, structure: Structure, environment: Mapping[Var, Value]) -> int:
@@ -123,44 +161,69 @@ def _integer(term: Term, structure: Structure, environment: Mapping[Var, Value])
 
 
 def _environments(
-    binder: Quantified | Sum, structure: Structure, environment: Mapping[Var, Value]
+    binder: Quantified | Sum | Join, structure: Structure, environment: Mapping[Var, Value]
 ) -> Iterator[dict[Var, Value]]:
-    """Yield the environment with each assignment to the variables of a quantifier or sum."""
+    """Yield the environment with each assignment to the variables of a binder."""
     variables = tuple(dict.fromkeys(binder.variables))
     outer = {v: value for v, value in environment.items() if v not in variables}
     body = binder.body
-    if any(variable.sort == INT for variable in variables):
-        body = rename(body, numbered("inner "), {})  # so that no variable shadows another
-    domains = [_domain(v, body, structure, outer, frozenset()) for v in variables]
+    if not any(_is_guarded(structure, variable.sort) for variable in variables):
+        return ({**outer, **one} for one in assignments(structure, variables))
+    body = rename(body, numbered("inner "), {})  # so that no variable shadows another
+    if isinstance(binder, Quantified):
+        deciding = body if binder.kind == "exists" else Not(body)
+    else:
+        deciding = contributes(body)
+    domains = [_domain(v, body, deciding, structure, outer, frozenset()) for v in variables]
     return ({**outer, **dict(zip(variables, row, strict=True))} for row in product(*domains))
+
+
+def _is_guarded(structure: Structure, sort: Sort) -> bool:
+    return sort == INT or isinstance(structure.carriers.get(sort), Range)
 
 
 def _domain(
     variable: Var,
     body: Term,
+    deciding: Term,
     structure: Structure,
     outer: Mapping[Var, Value],
     waiting: frozenset[Var],
 ) -> Collection[Value]:
-    """Return the values that can matter for a variable of `body`.
+    """Return the values that can matter for a variable of `body`: those for which it is `deciding`.
 
-    Those of an integer are all in the rows that `body` reads, and those of the terms that it is
-    equated with. `waiting`: variables whose domains depend on this one.
+    Those of a guarded variable are in the rows that `body` reads, in the terms that it is compared
+    with or looked up in, or between its bounds. `waiting`: variables whose domains depend on it.
     """
     if variable in outer:
         return (outer[variable],)
-    if variable.sort != INT:
+    if not _is_guarded(structure, variable.sort):
         return carrier(structure, variable.sort)
-    found: set[Value] = {0}
+    found: set[Value] = {first_value(structure.carriers, variable.sort)}
     for symbol in symbols_of(body):
         tables = structure.relations if symbol.result == BOOL else structure.functions
-        found.update(stored_integers(symbol, tables[symbol]))
+        columns = [i for i, sort in enumerate(symbol.arguments) if sort == variable.sort]
+        found.update(row[i] for i in columns for row in tables[symbol] if row[i] != OTHER)
     waiting |= {variable}
-    for part in subterms(body):
-        if isinstance(part, Equal) and variable in (part.left, part.right):
-            other = part.right if part.left == variable else part.left
-            free = tuple(free_variables(other))
-            if waiting.isdisjoint(free):
-                for row in product(*(_domain(v, body, structure, outer, waiting) for v in free)):
-                    found.add(evaluate(other, structure, dict(zip(free, row, strict=True))))
+
+    def values(*terms: Term) -> Iterator[list[Any]]:
+        """Yield the values of some terms, for all values of their variables."""
+        free = tuple(frozenset[Var]().union(*map(free_variables, terms)))
+        if waiting.isdisjoint(free):
+            domains = (_domain(v, body, deciding, structure, outer, waiting) for v in free)
+            for row in product(*domains):
+                yield [evaluate(t, structure, dict(zip(free, row, strict=True))) for t in terms]
+
+    given = sources(variable, (body,))
+    for term in given.equals:
+        found.update(value for (value,) in values(term))
+    for term, column in given.members:
+        found.update(row[column] for (whole,) in values(term) for row in operations.members(whole))
+    for term in given.prefixes:
+        found.update(part for (whole,) in values(term) for part in operations.prefixes(whole))
+    guarded = {INT, *(sort for sort in structure.carriers if _is_guarded(structure, sort))}
+    for span in spans(variable, (deciding,), outer.keys(), guarded):
+        if all(evaluate(c, structure, {**outer, variable: OTHER}) for c in span.conditions):
+            for low, high in values(span.low, span.high):
+                found.update(range(low, high + 1))
     return found

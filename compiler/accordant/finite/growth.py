@@ -11,6 +11,8 @@ from accordant.finite.structure import Row, Structure, Value
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -57,7 +59,7 @@ def grown_rows(
                 rows.append((declaration.owner, {(element,): owner}))
         case SetSort() | QuorumSort(met=Symbol()):
             rows.append((declaration.member, member_rows(declaration, element)))
-        case RoleSort() | EnumSort() | QuorumSort() | IntegerSort():
+        case RoleSort() | EnumSort() | QuorumSort() | IntegerSort() | ListSort() | MapSort():
             raise ValueError(f"the sort {sort} is of a kind that does not grow")
         case _:
             assert_never(declaration)

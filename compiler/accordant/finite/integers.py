@@ -12,10 +12,11 @@ default, and the default itself in the row with `OTHER` for the integers.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from accordant.finite.ranges import computed_sorts, sorts_inside
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.system import Action, Forged, Model, Requested, TimedOut
 from accordant.model.term import (
@@ -25,6 +26,8 @@ from accordant.model.term import (
     Arithmetic,
     Equal,
     Number,
+    Operation,
+    Sort,
     Symbol,
     Term,
     Var,
@@ -49,7 +52,10 @@ def has_integers(model: Model) -> bool:
 def needs_range(model: Model) -> bool:
     """Whether the range matters to an instance: integers are stored or chosen, not only counted."""
     symbols = (symbol for symbol in model.symbols if symbol.kind != "parameter")
-    return any(INT in (*s.arguments, s.result) for s in symbols) or any(map(inputs, model.actions))
+    stored = {sort for symbol in symbols for sort in (*symbol.arguments, symbol.result)}
+    computed = computed_sorts(model)
+    chosen = {v.sort for action in model.actions for v in inputs(action, computed)}
+    return INT in sorts_inside(model, *stored, *chosen)
 
 
 # --- keyed functions ---------------------------------------------------------------------------
@@ -99,16 +105,22 @@ class Sources:
     """Where the values that matter for a guarded variable come from.
 
     `columns`: of relations and keyed functions. `equals`: the terms that it is compared with.
+    `members`: lists and maps, each with the column of its elements or keys in which the variable is
+    looked up. `prefixes`: lists that it is said to be a prefix of. See also `bounds`.
     """
 
     columns: tuple[tuple[Symbol, int], ...]
     equals: tuple[Term, ...]
+    members: tuple[tuple[Term, int], ...] = ()
+    prefixes: tuple[Term, ...] = ()
 
 
 def sources(variable: Var, terms: Iterable[Term]) -> Sources:
-    """Return the sources of an integer variable in terms whose bound variables are all distinct."""
+    """Return the sources of a guarded variable in terms whose bound variables are all distinct."""
     columns: dict[tuple[Symbol, int], None] = {}
     equals: dict[Term, None] = {}
+    members: dict[tuple[Term, int], None] = {}
+    prefixes: dict[Term, None] = {}
     for part in (part for term in terms for part in subterms(term)):
         if type(part) is Apply:
             columns |= {
@@ -118,15 +130,22 @@ def sources(variable: Var, terms: Iterable[Term]) -> Sources:
             for side, other in ((part.left, part.right), (part.right, part.left)):
                 if side == variable and not free_among((variable,), other):
                     equals[other] = None
-    return Sources(tuple(columns), tuple(equals))
+        elif type(part) is Operation and variable in part.arguments:
+            whole, *rest = part.arguments
+            if part.operator in ("contains", "get") and not free_among((variable,), whole):
+                row = rest[:-1] if part.operator == "get" else rest
+                members |= {(whole, i): None for i, a in enumerate(row) if a == variable}
+            elif part.operator == "prefix" and not free_among((variable,), rest[0]):
+                prefixes[rest[0]] = None
+    return Sources(tuple(columns), tuple(equals), tuple(members), tuple(prefixes))
 
 
-def inputs(action: Action) -> tuple[Var, ...]:
-    """Return the integer parameters of an action that the environment chooses."""
+def inputs(action: Action, sorts: Container[Sort] = (INT,)) -> tuple[Var, ...]:
+    """Return the parameters of an action, of some sorts, that the environment chooses."""
     found = [v for choice in action.choices if choice.kind == "ask" for v in choice.variables]
     if isinstance(action.trigger, Requested | Forged | TimedOut):
         found += [v for field in action.trigger.fields for v in field.variables]
-    return tuple(v for v in found if v.sort == INT and v in action.parameters)
+    return tuple(v for v in found if v.sort in sorts and v in action.parameters)
 
 
 # --- the range of an instance ------------------------------------------------------------------

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from math import prod
 from typing import TypeAlias, Union, assert_never
 
+from accordant.finite.bounds import interval
 from accordant.finite.counted import is_counted
 from accordant.finite.integers import is_keyed
 from accordant.finite.normal import Normalizer
@@ -30,8 +31,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -42,6 +45,9 @@ from accordant.model.term import (
     Var,
     free_variables,
 )
+
+ENDLESS = -1
+"""As the size of a sort: it has infinitely many values, and its variables are guarded."""
 
 _SIZE = 6.0
 """The guess for the size of a carrier: of a handful of nodes, values or ballots."""
@@ -54,6 +60,10 @@ _HOPELESS = 1000.0
 
 _INTEGERS = 10_000.0
 """The cost of trying all integers that may matter: any rows are a better guide."""
+
+_LIST = 4.0
+"""The cost of going through the elements, positions or prefixes of a list: less than a carrier,
+which would then have to be compared with each of them."""
 
 _PRESENT = 2.0
 """The cost of going through what a variable holds: more than to look up two rows, and less than to
@@ -110,8 +120,21 @@ class Others:
 
 
 @dataclass(frozen=True, slots=True)
+class Members:
+    """Bind those of `columns` that are variables from the elements or keys of a bound `whole`.
+
+    `complete`: the other columns are bound, so the conjunct need not be tested afterwards.
+    """
+
+    conjunct: Conjunct
+    whole: Term
+    columns: tuple[Term, ...]
+    complete: bool
+
+
+@dataclass(frozen=True, slots=True)
 class Elements:
-    """Bind `variable` to each element of its carrier in turn."""
+    """Bind `variable` to each element of its carrier in turn, or to each of its `Candidates`."""
 
     variable: Var
 
@@ -124,7 +147,7 @@ class Split:
     disjuncts: tuple[Term, ...]
 
 
-Binder: TypeAlias = Union[Assign, Rows, Others, Elements, Split]
+Binder: TypeAlias = Union[Assign, Rows, Others, Members, Elements, Split]
 
 
 def open_conjuncts(
@@ -212,10 +235,14 @@ def components(
 
 
 class Planner:
-    """Weighs binders. `sizes` are the carriers that are known: enums, and `BOOL`."""
+    """Weighs binders. `sizes` are the carriers that are known: enums, and `BOOL`.
+
+    The size of a list or map sort is `ENDLESS`. These and the integers are `computed`.
+    """
 
     def __init__(self, sizes: Mapping[Sort, int]) -> None:
-        self._sizes = sizes
+        self._sizes = {sort: size for sort, size in sizes.items() if size != ENDLESS}
+        self.computed = frozenset((INT, *(sizes.keys() - self._sizes.keys())))
 
     def choose(
         self,
@@ -247,11 +274,26 @@ class Planner:
                 return best[1]
         for variable in unbound:
             # Elements bind one variable and test nothing, so rows win if it is close.
-            cost = _INTEGERS if variable.sort == INT else 1.5 * self._size(variable.sort)
+            cost = 1.5 * self._size(variable.sort)
+            if variable.sort in self.computed:
+                cost = _LIST if self._is_limited(variable, conjuncts, bound) else _INTEGERS
             if best is None or cost < best[0]:
                 best = (cost, Elements(variable))
         assert best is not None
         return best[1]
+
+    def _is_limited(
+        self, variable: Var, conjuncts: Sequence[Conjunct], bound: AbstractSet[Var]
+    ) -> bool:
+        """Whether a variable lies between known bounds, or is a prefix of a known list."""
+        terms = [conjunct.term for conjunct in conjuncts]
+        return interval(variable, terms, bound, self.computed) is not None or any(
+            isinstance(term, Operation)
+            and term.operator == "prefix"
+            and term.arguments[0] == variable
+            and free_variables(term.arguments[1]) <= bound
+            for term in terms
+        )
 
     def _present(
         self, conjunct: Conjunct, unbound: Sequence[Var], bound: AbstractSet[Var]
@@ -296,6 +338,11 @@ class Planner:
                 return None
             case Apply(symbol=symbol, arguments=arguments) if not is_counted(symbol):
                 return self._rows(conjunct, symbol, arguments, unbound, bound)
+            case Operation(operator="contains", arguments=(whole, *row)):
+                if not free_variables(whole) <= bound or not any(c in unbound for c in row):
+                    return None
+                complete = all(c in unbound or free_variables(c) <= bound for c in row)
+                return _LIST, Members(conjunct, whole, tuple(row), complete)
             case Or(operands=operands) if may_split:
                 return self._split(conjunct, operands, unbound, bound)
             case _:
@@ -347,6 +394,7 @@ class Planner:
                 for part in parts
                 if (found := self._binder(part, (*unbound, *inner), bound, False)) is not None
             ]
+            costs += [_LIST for v in (*unbound, *inner) if self._is_limited(v, parts, bound)]
             if not costs:
                 return None
             total += 0.5 + min(costs)
@@ -369,7 +417,7 @@ def parts_of(term: Term) -> tuple[list[Conjunct], list[Var]]:
 def cost_of_test(term: Term) -> int:
     """Return a rank for the order of tests: those without a search first."""
     match term:
-        case Quantified() | Sum():
+        case Quantified() | Sum() | Join():
             return 100
         case Not(operand=operand):
             return cost_of_test(operand)
@@ -381,6 +429,8 @@ def cost_of_test(term: Term) -> int:
             return 1 + cost_of_test(condition)
         case AtMost(left=left, right=right) | Arithmetic(left=left, right=right):
             return max(cost_of_test(left), cost_of_test(right))
+        case Operation(arguments=arguments):
+            return max((2, *map(cost_of_test, arguments)))
         case Var() | Truth() | Element() | Number() | Apply() | Equal() | Implies():
             return 1
         case _:

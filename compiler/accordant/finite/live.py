@@ -12,18 +12,24 @@ them, and ask for them by some of their columns, and the tables for that belong 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
 from accordant.finite.counted import Met
 from accordant.finite.growth import extended, grown_rows
 from accordant.finite.integers import canonical, is_keyed, lookup, repeats_default
 from accordant.finite.order import Order
+from accordant.finite.ranges import Range
 from accordant.finite.rows import LiveFunction, LiveRelation
 from accordant.finite.stepping import Change
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import Machine
 from accordant.model.term import BOOL, Sort, Symbol
+
+
+def _copy(kind: type, elements: Sequence[Value]) -> Any:
+    """Return a carrier as a collection of some kind. A range never changes, and may be huge."""
+    return elements if isinstance(elements, Range) else kind(elements)
 
 
 class LiveState:
@@ -36,7 +42,7 @@ class LiveState:
     def __init__(self, machine: Machine, start: Structure) -> None:
         self._machine = machine
         self._model = machine.model
-        self._carriers: dict[Sort, Any] = {s: list(c) for s, c in start.carriers.items()}
+        self._carriers: dict[Sort, Any] = {s: _copy(list, c) for s, c in start.carriers.items()}
         self._relations: dict[Symbol, Any] = {
             symbol: rows if isinstance(rows, Order | Met) else LiveRelation(rows)
             for symbol, rows in start.relations.items()
@@ -44,7 +50,7 @@ class LiveState:
         self._functions = {symbol: LiveFunction(v) for symbol, v in start.functions.items()}
         # Lists for tuples and sets for frozensets: whoever reads them sees no difference.
         self.structure = Structure(self._carriers, self._relations, self._functions)
-        self.members = {sort: set(elements) for sort, elements in start.carriers.items()}
+        self.members = {sort: _copy(set, elements) for sort, elements in start.carriers.items()}
 
     def move(self, changes: Mapping[Symbol, Change]) -> None:
         """Make changes, as `Machine.changes` finds them in this state."""
@@ -98,7 +104,7 @@ class LiveState:
     def freeze(self) -> Structure:
         """Return the state as a structure that stays as it is."""
         return Structure(
-            {sort: tuple(elements) for sort, elements in self._carriers.items()},
+            {sort: _copy(tuple, elements) for sort, elements in self._carriers.items()},
             {
                 symbol: rows if isinstance(rows, Order | Met) else frozenset(rows)
                 for symbol, rows in self._relations.items()

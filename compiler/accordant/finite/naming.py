@@ -2,21 +2,26 @@
 
 A name is a short prefix of the sort's name, as short as tells the sorts apart, and a number:
 nodes count from 1, ordered and opaque elements from 0. The elements of an enum are its
-members and keep their names; a quorum is named by its nodes, a set by what is in it.
+members and keep their names; a quorum is named by its nodes, a set, list or map by what
+is in it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import assert_never
+from dataclasses import dataclass, field
+from typing import Any, assert_never
 
 from accordant.finite.evaluate import carrier
+from accordant.finite.operations import rank
+from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import Flat, flat_text, leaves
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -49,6 +54,8 @@ def element_names(model: Model, sort: Sort, count: int) -> tuple[str, ...]:
             return declaration.elements
         case IntegerSort():
             raise ValueError("integers have no names")
+        case ListSort() | MapSort():
+            raise ValueError("lists and maps have no names")
         case SetSort():
             prefix, first = f"{sort} ", 0
         case RoleSort():
@@ -70,6 +77,7 @@ class Naming:
     """The names of all elements of one structure."""
 
     names: Mapping[tuple[Sort, Value], str]
+    collections: Mapping[Sort, ListSort | MapSort] = field(default_factory=dict)
 
     @staticmethod
     def of(model: Model, structure: Structure, named: bool = False) -> Naming:
@@ -78,9 +86,10 @@ class Naming:
         If they are `named`, they are called what they are.
         """
         names: dict[tuple[Sort, Value], str] = {}
+        computed = computed_sorts(model)
         for declaration in model.sorts:
             elements = structure.carriers[declaration.sort]
-            if declaration.composite or declaration.sort == INT:
+            if declaration.composite or declaration.sort in computed:
                 continue
             shown = element_names(model, declaration.sort, len(elements))
             for element, name in zip(elements, shown, strict=True):
@@ -94,7 +103,7 @@ class Naming:
                     if (node, element) in rows
                 ]
                 names[quorum.sort, element] = "{" + ", ".join(members) + "}"
-        naming = Naming(names)
+        naming = Naming(names, collection_sorts(model))
         for declaration in model.sorts_of(SetSort):
             for element in structure.carriers[declaration.sort]:
                 names[declaration.sort, element] = naming.set(declaration, structure, element)
@@ -106,7 +115,7 @@ class Naming:
         rows = set_rows(declaration, structure, element)
         rows.sort(
             key=lambda row: [
-                e if s == INT else carrier(structure, s).index(e)
+                rank(e) if s == INT or s in self.collections else carrier(structure, s).index(e)
                 for s, e in zip(sorts, row, strict=True)
             ]
         )
@@ -120,4 +129,17 @@ class Naming:
         """Return the name of `element` of `sort`; Booleans are `true` and `false`."""
         if isinstance(element, bool):
             return "true" if element else "false"
+        if sort in self.collections:
+            return self._collection(self.collections[sort], element)
         return self.names.get((sort, element), str(element))
+
+    def _collection(self, declaration: ListSort | MapSort, value: Any) -> str:
+        if isinstance(declaration, ListSort):
+            return "[" + ", ".join(self.flat(declaration.element, row) for row in value) + "]"
+        shape = declaration.value
+        entries = (
+            self.flat(declaration.key, key)
+            + ("" if shape is None else f": {self.flat(shape, row)}")
+            for key, row in sorted(value, key=rank)
+        )
+        return "{" + ", ".join(entries) + "}"

@@ -13,6 +13,7 @@ from typing import assert_never
 
 from accordant.finite.counted import Count, count, counted, met_variables
 from accordant.model.forms import rebuild
+from accordant.model.operations import is_empty, joined
 from accordant.model.term import (
     BOOL,
     TRUE,
@@ -26,8 +27,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sum,
@@ -124,7 +127,10 @@ class Normalizer:
             case AtMost(left=left, right=right):
                 atom = at_most(self._term(left, names), self._term(right, names))
                 return atom if positive else negation(atom)
-            case Element() | Number() | Arithmetic() | Sum():
+            case Operation():
+                atom = rebuild(term, lambda operand: self._term(operand, names))
+                return atom if positive else negation(atom)
+            case Element() | Number() | Arithmetic() | Sum() | Join():
                 raise AssertionError("not a formula")
         assert_never(term)
 
@@ -170,20 +176,28 @@ class Normalizer:
                     self._term(then, names),
                     self._term(otherwise, names),
                 )
-            case Arithmetic():
+            case Arithmetic() | Operation():
                 return rebuild(term, lambda operand: self._term(operand, names))
-            case Sum(variables=variables, body=body):
+            case Sum(variables=variables, body=body) | Join(variables=variables, body=body):
                 renamed = {variable: self.fresh(variable) for variable in variables}
-                return summation(renamed.values(), self._term(body, {**names, **renamed}))
+                binder = summation if isinstance(term, Sum) else joined
+                return binder(renamed.values(), self._term(body, {**names, **renamed}))
             case _:
                 return term
 
 
 def support(summand: Term) -> Term:
-    """Return a formula that holds wherever a summand is not zero, if it is plain to see."""
-    if isinstance(summand, Ite) and summand.otherwise == ZERO:
+    """Return a formula that holds wherever a summand is not zero or empty, if one is evident."""
+    if isinstance(summand, Ite) and (summand.otherwise == ZERO or is_empty(summand.otherwise)):
         return conjunction((summand.condition, support(summand.then)))
     return TRUE
+
+
+def supported(summand: Term) -> Term:
+    """Return what a summand is where its `support` holds."""
+    if isinstance(summand, Ite) and support(summand) != TRUE:
+        return supported(summand.then)
+    return summand
 
 
 def assume(term: Term, atom: Apply, value: bool) -> Term:

@@ -18,7 +18,9 @@ from accordant.model.term import (
     Arithmetic,
     Element,
     Equal,
+    Join,
     Number,
+    Operation,
     Or,
     Quantified,
     Sum,
@@ -85,7 +87,7 @@ def alike(one: Term, other: Term, names: Mapping[Var, Var] | None = None) -> boo
             return names.get(one, one) == other
         case (Truth(), _) | (Element(), _) | (Number(), _):
             return one == other
-        case Quantified() | Sum(), Quantified() | Sum():
+        case (Quantified(), Quantified()) | (Sum(), Sum()) | (Join(), Join()):
             sorts = [v.sort for v in one.variables], [v.sort for v in other.variables]
             if getattr(one, "kind", "") != getattr(other, "kind", "") or sorts[0] != sorts[1]:
                 return False
@@ -99,6 +101,12 @@ def alike(one: Term, other: Term, names: Mapping[Var, Var] | None = None) -> boo
         case Apply(), Apply() if one.symbol != other.symbol:
             return False
         case Arithmetic(), Arithmetic() if one.operator != other.operator:
+            return False
+        case Operation(), Operation() if (
+            one.operator != other.operator
+            or one.position != other.position
+            or one.sort != other.sort
+        ):
             return False
         case _:
             if type(one) is not type(other):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from itertools import combinations, pairwise, product
+from itertools import combinations, pairwise
 from typing import assert_never
 
 from accordant.finite.counted import Met
@@ -12,11 +12,14 @@ from accordant.finite.growth import member_rows
 from accordant.finite.integers import canonical, integer_range
 from accordant.finite.listed import listed
 from accordant.finite.quorums import quorum_sets
+from accordant.finite.ranges import Lists, shape_rows, shape_size, with_ranges
 from accordant.finite.structure import Row, Structure, Value
-from accordant.model.layout import Flat, leaves
+from accordant.model.layout import Flat
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -36,6 +39,7 @@ def sized_carriers(model: Model, sizes: Mapping[str, int]) -> dict[Sort, tuple[V
     `sizes` gives the number of elements of each role, opaque and ordered sort by its name; a
     sort left out has one element if it is a single role, and two otherwise. There is every set
     of elements that are there, if that makes 1,000 at most, and else none but the empty one.
+    The size of a list sort is the greatest length.
     """
     carriers: dict[Sort, tuple[Value, ...]] = {}
     for declaration in model.sorts:
@@ -47,6 +51,7 @@ def sized_carriers(model: Model, sizes: Mapping[str, int]) -> dict[Sort, tuple[V
             carriers[declaration.sort] = declaration.elements
         elif isinstance(declaration, IntegerSort):
             carriers[declaration.sort] = integer_range(model, {})
+    carriers = with_ranges(model, carriers, sizes)
     for declaration in model.sorts_of(SetSort):
         every = all_sets(declaration.element, carriers, limit=1000)
         carriers[declaration.sort] = every or (frozenset(),)
@@ -60,10 +65,9 @@ def all_sets(
 
     None if there are more than `limit`.
     """
-    columns = [(False, True) if s == BOOL else carriers[s] for s in leaves(element)]
-    rows: list[Row] = list(product(*columns))
-    if 2 ** len(rows) > limit:
+    if shape_size(element, carriers) >= limit.bit_length():
         return None
+    rows = shape_rows(element, carriers)
     return tuple(
         frozenset(chosen) for size in range(len(rows) + 1) for chosen in combinations(rows, size)
     )
@@ -87,7 +91,8 @@ def rigid_structure(
     there is the empty set alone. `owners` gives, by ordered sort, the owner of elements; the rest
     belong to the owner role's nodes in turn, zero to the first. `constants` gives the rigid symbols
     that the sorts do not: rows of a relation, values of a function. No node is faulty unless it
-    says so. The carrier of the integers is `integer_range` unless it is given.
+    says so. The carrier of the integers is `integer_range` unless it is given. Those of lists and
+    maps are made by `with_ranges`.
     Raises `ValueError` where a carrier is missing or empty, or a constant missing.
     """
     full = _carriers(model, carriers, parameters or {}, minimal_quorums)
@@ -118,7 +123,7 @@ def rigid_structure(
                 for symbol in declaration.parameters:
                     if parameters is not None and symbol.declared in parameters:
                         functions[symbol] = {(): parameters[symbol.declared]}
-            case RoleSort() | OpaqueSort() | EnumSort():
+            case RoleSort() | OpaqueSort() | EnumSort() | ListSort() | MapSort():
                 pass
             case _:
                 assert_never(declaration)
@@ -181,11 +186,14 @@ def _carriers(
                 carriers[sort] = tuple(given.get(sort, [frozenset()]))
             case RoleSort() | OpaqueSort() | OrderedSort():
                 carriers[sort] = tuple(given.get(sort, ()))
+            case ListSort() | MapSort():
+                continue  # made of the other carriers, below
             case _:
                 assert_never(declaration)
         if not carriers.get(sort):
             raise ValueError(f"the sort {sort} has no elements")
-    return carriers
+    lengths = {sort.name: c.longest for sort, c in given.items() if isinstance(c, Lists)}
+    return with_ranges(model, carriers, lengths)
 
 
 def _totals(model: Model, given: Mapping[Sort, Sequence[Value]]) -> dict[str, int]:

@@ -22,6 +22,7 @@ from accordant.finite.evaluate import carrier
 from accordant.finite.indexes import Indexes
 from accordant.finite.integers import OTHER, canonical, inputs, is_keyed, lookup
 from accordant.finite.normal import assume, equations, same_row
+from accordant.finite.operations import rank
 from accordant.finite.propagate import propagated
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.forms import branches
@@ -29,7 +30,6 @@ from accordant.model.system import Action, Received, Requested, Update
 from accordant.model.term import (
     BOOL,
     FALSE,
-    INT,
     TRUE,
     Apply,
     Equal,
@@ -242,8 +242,8 @@ class Guard:
     """The guard of an action, compiled for given `known` parameters.
 
     Call with a structure and the values of `known`; the result is every distinct assignment of
-    the action's parameters, as tuples, in the order of the carriers. Integer inputs that are not
-    known take the values of their carrier.
+    the action's parameters, as tuples, in the order of the carriers. Integer, list and map inputs
+    that are not known take the values of their carrier.
     """
 
     def __init__(
@@ -255,6 +255,7 @@ class Guard:
     ) -> None:
         self._parameters = action.parameters
         program = Program(known, indexes, sizes)
+        self._computed = program.integers.computed
         determined = []
         for content in action.contents:
             formula = program.normalizer.formula(content.formula)
@@ -262,9 +263,9 @@ class Guard:
             determined.append(Determined(content.variables, formula, read))
         program.idle = _idle(action)
         row = "(" + "".join(f"{program.name(v)}, " for v in action.parameters) + ")"
-        program.integers.inputs = {v for v in inputs(action) if v not in known}
+        program.integers.inputs = set(inputs(action, self._computed)).difference(known)
         tests = [
-            f"{program.name(v)} in {program.carrier(INT)}"
+            f"{program.name(v)} in {program.carrier(v.sort)}"
             for v in action.parameters
             if v in program.integers.inputs
         ]
@@ -284,12 +285,13 @@ class Guard:
         """Return the assignments that satisfy the guard."""
         found: list[Row] = self._function(structure, *values)
         if len(found) > 1:
-            carriers = [
-                None if p.sort == INT else carrier(structure, p.sort) for p in self._parameters
+            keys = [
+                rank if p.sort in self._computed else carrier(structure, p.sort).index
+                for p in self._parameters
             ]
 
             def places(row: Row) -> list[Any]:
-                return [v if c is None else c.index(v) for c, v in zip(carriers, row, strict=True)]
+                return [key(v) for key, v in zip(keys, row, strict=True)]
 
             # Rows come in the order of hash tables, which differs from process to process.
             found = sorted(set(found), key=places)

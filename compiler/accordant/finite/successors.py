@@ -14,7 +14,7 @@ from itertools import product
 from math import prod
 from typing import Final
 
-from accordant.finite.compiled import Compiled, compile_formula, enum_sizes
+from accordant.finite.compiled import Compiled, compile_formula, known_sizes
 from accordant.finite.counted import Met
 from accordant.finite.effects import Occurrences
 from accordant.finite.evaluate import carrier, evaluate, table_rows
@@ -58,7 +58,7 @@ class Machine:
     def __init__(self, model: Model) -> None:
         self.model = model
         self._indexes = Indexes()
-        self._sizes = enum_sizes(model)
+        self._sizes = known_sizes(model)
         self._guards: dict[tuple[str, tuple[Var, ...]], Guard] = {}
         self._free: dict[str, tuple[Var, ...]] = {}
         self._updates: dict[str, Updates] = {}

@@ -11,11 +11,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import assert_never
 
+from accordant.finite.ranges import computed_sorts
 from accordant.model.layout import symbols_in
 from accordant.model.system import Model, Update
 from accordant.model.term import (
     BOOL,
-    INT,
     And,
     Apply,
     Arithmetic,
@@ -25,8 +25,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -53,7 +55,7 @@ def ghosts(model: Model) -> set[Symbol]:
 def sweeps(model: Model) -> Mapping[Symbol, frozenset[Sort]]:
     """Return the ghosts that a step may have changed at new values, and the sorts of these."""
     initial = {update.symbol: update for update in model.initial}
-    growing = {d.sort for d in model.sorts if d.grows and d.sort != INT}
+    growing = {d.sort for d in model.sorts if d.grows} - computed_sorts(model)
     found: dict[Symbol, frozenset[Sort]] = {}
     waiting = ghosts(model)
     while waiting:
@@ -135,9 +137,11 @@ def _holds(term: Term, new: frozenset[Var], initial: Mapping[Symbol, Update]) ->
             return _holds(first.value, fresh, initial) if fresh else None
         case Quantified(kind="exists", body=body):
             return False if _holds(body, new, initial) is False else None
+        case Operation(operator="contains", arguments=(whole, *columns)):
+            return False if new.intersection(columns) and not free_variables(whole) & new else None
         case Var() | Element() | Apply() | Iff() | Quantified():
             return None
-        case Number() | Arithmetic() | AtMost() | Sum():
+        case Number() | Arithmetic() | AtMost() | Sum() | Operation() | Join():
             return None
         case _:
             assert_never(term)

@@ -21,6 +21,7 @@ from itertools import product
 from accordant.finite.active_domain import Speech, empty_before_use
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER
+from accordant.finite.ranges import computed_sorts
 from accordant.finite.rigid import all_sets, constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import extend, machine
@@ -33,6 +34,7 @@ from accordant.model.term import (
     BOOL,
     INT,
     Apply,
+    Join,
     Quantified,
     Sort,
     Sum,
@@ -76,10 +78,11 @@ class _Certain:
 
     def __init__(self, model: Model, formula: Term, parameters: Sequence[Var]) -> None:
         self._model = model
+        computed = computed_sorts(model)
         self._inside = {
             d.sort: Symbol(f"in the instance: {d.sort}", (d.sort,), BOOL, mutable=False)
             for d in model.sorts
-            if d.truncated and d.sort != INT  # formulas about integers are evaluated exactly
+            if d.truncated and d.sort not in computed  # formulas about these are evaluated exactly
         }
         self._speech = Speech(frozenset(self._inside), empty_before_use(model))
         self._swept = swept_above(model)
@@ -112,7 +115,9 @@ class _Certain:
         one of the instance: for these it holds.
         `nested`: how many variables around `term` stand for further values too.
         """
-        if isinstance(term, Sum):  # a summand has no polarity, so further values must not matter
+        if isinstance(
+            term, Sum | Join
+        ):  # its body has no polarity, so further values must not matter
             if self._speech.of_unused(term):
                 self._known, self._nested = False, max(self._nested, 1)
             return term
@@ -196,7 +201,7 @@ def with_more_sets(model: Model, state: Structure) -> Structure | None:
     """Return the state with every set of the elements that it has; None if these are too many."""
     for declaration in model.sorts_of(SetSort):
         sets = all_sets(declaration.element, state.carriers, SETS)
-        if sets is None or INT in leaves(declaration.element):
+        if sets is None or not computed_sorts(model).isdisjoint(leaves(declaration.element)):
             return None
         for new in set(sets).difference(state.carriers[declaration.sort]):
             state = extend(model, state, declaration.sort, new)

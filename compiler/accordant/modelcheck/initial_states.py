@@ -9,6 +9,7 @@ from math import prod
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import OTHER, is_keyed, with_own_integers
 from accordant.finite.quorums import evaluate_condition
+from accordant.finite.ranges import computed_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure, rigid_structure
@@ -35,8 +36,7 @@ def starts(
     that says so, the faulty nodes; if not given, they are any that the spec allows.
     """
     given = {d.sort: carriers[d.sort] for d in model.sorts if is_sized(d)}
-    if INT in carriers:
-        given[INT] = carriers[INT]
+    given |= {sort: carriers[sort] for sort in computed_sorts(model) if sort in carriers}
     assumed = [axiom.formula for axiom in model.axioms if axiom.origin == "assumption"]
     for meaning in _meanings_of_all(model, carriers, parameters, faulty)[:_CONSTANTS]:
         rigid = rigid_structure(

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import combinations, product
-from math import comb, prod
+from itertools import combinations
+from math import comb
 from typing import assert_never
 
 from accordant.finite.integers import integer_range
 from accordant.finite.naming import element_names
+from accordant.finite.ranges import computed_sorts, shape_rows, shape_size, with_ranges
 from accordant.finite.structure import Row, Value
 from accordant.model.layout import Flat, leaves
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -28,7 +31,10 @@ from accordant.model.system import (
     Scenario,
     Started,
 )
-from accordant.model.term import BOOL, INT, Sort, Term, Var, symbols_of
+from accordant.model.term import BOOL, Sort, Term, Var, symbols_of
+
+_ELEMENTS = 1 << 20
+"""How many elements may be listed to make sets of them; lists can be far more."""
 
 _SETS = 500
 """How many sets of one type there are at most: the small ones."""
@@ -67,10 +73,11 @@ def instance(
                 found[sort] = integer_range(
                     model, dict(scenario.parameters), further=_terms(scenario)
                 )
-            case QuorumSort() | SetSort():
+            case QuorumSort() | SetSort() | ListSort() | MapSort():
                 pass
             case _:
                 assert_never(declaration)
+    found = with_ranges(model, found)
     for declaration in model.sorts_of(SetSort):
         found[declaration.sort] = small_sets(declaration.element, found)
     return found
@@ -143,8 +150,8 @@ def _makes(action: Action, declaration: OrderedSort) -> bool:
 def has_all_sets(model: Model, carriers: Mapping[Sort, Sequence[Value]]) -> bool:
     """Whether every set is there that a message can carry, and not the small ones alone."""
     return all(
-        INT not in leaves(d.element)
-        and len(carriers[d.sort]) == 2 ** prod(len(carriers[sort]) for sort in leaves(d.element))
+        computed_sorts(model).isdisjoint(leaves(d.element))
+        and len(carriers[d.sort]) == 2 ** shape_size(d.element, carriers)
         for d in model.sorts_of(SetSort)
     )
 
@@ -153,7 +160,9 @@ def small_sets(
     element: Flat, carriers: Mapping[Sort, Sequence[Value]]
 ) -> tuple[frozenset[Row], ...]:
     """Return the sets of elements of a shape up to a size at which they are not too many."""
-    rows = list(product(*(carriers[sort] for sort in leaves(element))))
+    if shape_size(element, carriers) > _ELEMENTS:
+        return (frozenset(),)
+    rows = shape_rows(element, carriers)
     found: list[frozenset[Row]] = []
     for size in range(len(rows) + 1):
         if size > 1 and len(found) + comb(len(rows), size) > _SETS:

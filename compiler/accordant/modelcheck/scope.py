@@ -16,10 +16,13 @@ from typing import NamedTuple, assert_never
 from accordant.finite.integers import RADIUS, integer_range, intervals, needs_range
 from accordant.finite.naming import element_names, prefixes
 from accordant.finite.quorums import evaluate_condition
+from accordant.finite.ranges import LENGTH, with_ranges
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -39,7 +42,7 @@ class Scope:
 
     `sizes`: of roles, opaque and ordered sorts and sorts of sets by name, and of quorum sorts if
     they are free. What is in the sets is left open. The size of `INT`, which is optional, is the
-    radius of `integer_range`.
+    radius of `integer_range`. That of a list sort, also optional, is the greatest length.
     `parameters`: the values of the spec's parameters, by name.
     """
 
@@ -71,7 +74,12 @@ class Scope:
 
     def describe(self, model: Model) -> str:
         """Return the scope in words: `2 Acceptor, 1 Learner, 3 Ballot`."""
-        names = [f"{size} {name}" for name, size in self.sizes if name != INT.name]
+        lists = {d.sort.name for d in model.sorts_of(ListSort)}
+        names = [f"{size} {name}" for name, size in self.sizes if name not in (INT.name, *lists)]
+        lengths = {name: size for name, size in self.sizes if name in lists}
+        if len(set(lengths.values())) == 1:
+            lengths = {"lists": max(lengths.values())}
+        names += [f"{name} up to length {size}" for name, size in lengths.items()]
         if INT.name in dict(self.sizes):
             ranges = (f"{low}..{high}" for low, high in intervals(self.integers(model)))
             names.append(f"integers {' and '.join(ranges)}")
@@ -85,11 +93,12 @@ def integer_name(model: Model) -> str:
     return "int_" if "int" in taken else "int"
 
 
-def with_range(model: Model, scope: Scope, radius: int = RADIUS) -> Scope:
-    """Return a scope that states its range of integers, if that matters."""
-    if INT.name in dict(scope.sizes) or not needs_range(model):
-        return scope
-    return Scope((*scope.sizes, (INT.name, radius)), scope.parameters, scope.free_quorums)
+def with_range(model: Model, scope: Scope, radius: int = RADIUS, length: int = LENGTH) -> Scope:
+    """Return a scope that states its lengths of lists, and its range of integers if it matters."""
+    sizes = dict(scope.sizes)
+    for name, size in Sizes(0, 0, 0, integer=radius, length=length).by_name(model).items():
+        sizes.setdefault(name, size)
+    return Scope(tuple(sizes.items()), scope.parameters, scope.free_quorums)
 
 
 def voters_of(model: Model) -> frozenset[str]:
@@ -113,9 +122,10 @@ class Sizes(NamedTuple):
     set: int = 0
     quorum: int = 0
     integer: int = 0
+    length: int = 0
 
     def of(self, declaration: DeclaredSort) -> int:
-        """Return the number for a sort; 0 for an enum."""
+        """Return the number for a sort; 0 for an enum or a map."""
         match declaration:
             case RoleSort():
                 return self.role
@@ -129,7 +139,9 @@ class Sizes(NamedTuple):
                 return self.quorum
             case IntegerSort():
                 return self.integer
-            case EnumSort():
+            case ListSort():
+                return self.length
+            case EnumSort() | MapSort():
                 return 0
         assert_never(declaration)
 
@@ -261,7 +273,7 @@ def carriers(model: Model, scope: Scope) -> dict[Sort, tuple[Hashable, ...]]:
                 found[sort] = element_names(model, sort, scope.size(sort.name))
             case IntegerSort():
                 found[sort] = scope.integers(model)
-            case QuorumSort():
+            case QuorumSort() | ListSort() | MapSort():
                 pass  # made of the other carriers, below
             case _:
                 assert_never(declaration)
@@ -276,4 +288,4 @@ def carriers(model: Model, scope: Scope) -> dict[Sort, tuple[Hashable, ...]]:
                 frozenset(nodes[place] for place in members)
                 for members in quorum_sets(quorum, scope)
             )
-    return found
+    return with_ranges(model, found, dict(scope.sizes))
