@@ -1,12 +1,14 @@
 """Values of a module as JSON and back, by the module's own tables and types.
 
 A message is `{"Promise": [[1, "p1"], null]}`: its name in the spec and its fields in order.
-Ordered values, records and tuples are lists, a set is a list in a fixed order, a map one of pairs,
-a member of an enum is its name, `none` is null. Decoding goes by the declared types, so nothing
-needs to be marked but the bytes among opaque values, `{"bytes": …}` in base 64, and the
-fingerprints that stand for large ones, `{"sha256": …, "size": …}`; an encoding depends on the value
-alone, never on the order in which a set iterates. An integer is a JSON number, or `{"hex": "-1f…"}`
-if it has more than `DECIMAL_BITS`.
+The case of a union is written in the same way. Lists, ordered values, records and tuples are lists,
+a set is a list in a fixed order, a map one of pairs, a member of an enum is its name, `none` is
+null. On input a map in a field may also be an object, and a case without fields its bare name.
+
+Decoding goes by the declared types, so nothing needs to be marked but the bytes among opaque
+values, `{"bytes": …}` in base 64, and the fingerprints that stand for large ones, `{"sha256": …,
+"size": …}`; an encoding depends on the value alone, never on the order in which a set iterates. An
+integer is a JSON number, or `{"hex": "-1f…"}` if it has more than `DECIMAL_BITS`.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ import math
 import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any, TypeAlias, assert_never
 
 from accordant_common.errors import AccordantError
@@ -32,6 +35,7 @@ from accordant_runtime.types import (
     EnumShape,
     IntegerShape,
     IntShape,
+    ListShape,
     MapShape,
     NodeShape,
     OpaqueShape,
@@ -39,12 +43,17 @@ from accordant_runtime.types import (
     SetShape,
     TupleShape,
     Types,
+    UnionShape,
     by_argument,
     by_spec_name,
+    frozen_map,
     spec_name,
 )
 
 Json: TypeAlias = Any
+
+_DEEPEST = 100
+"""How deep the lists of an opaque value may be nested; a node accepts less."""
 
 
 class CodecError(AccordantError):
@@ -71,6 +80,11 @@ class Codec:
             for name, class_ in table.items()
         }
         self._names |= {class_: timer for (_, timer), class_ in module.TIMERS.items()}
+        self._cases: dict[object, str] = {
+            case.make: name
+            for union in self.types.unions()
+            for name, case in zip(union.names, union.cases, strict=True)
+        }
 
     def name(self, message: Message) -> str:
         """Return the name in the spec of a message, request, output, timer or question."""
@@ -105,7 +119,8 @@ class Codec:
             case dict():
                 return sorted((self.encode(pair) for pair in value.items()), key=json.dumps)
             case _ if dataclasses.is_dataclass(value):
-                return [self.encode(getattr(value, f.name)) for f in dataclasses.fields(value)]
+                fields = [self.encode(getattr(value, f.name)) for f in dataclasses.fields(value)]
+                return {self._cases[type(value)]: fields} if type(value) in self._cases else fields
             case _:
                 raise CodecError(f"{value!r} has no encoding")
 
@@ -219,18 +234,37 @@ class Codec:
                 return None if data is None else self.decode(content, data)
             case SetShape(element=element):
                 return frozenset(self.decode(element, v) for v in _expect(data, list, "a list"))
-            case MapShape(key=key, value=value):
-                entries: dict[Any, Any] = {}
-                for pair in _expect(data, list, "a list of pairs of a key and a value"):
-                    if not isinstance(pair, list) or len(pair) != 2:
-                        raise CodecError(f"{pair!r} should be a pair of a key and a value")
-                    at = self.decode(key, pair[0])
-                    if at in entries:
-                        raise CodecError(f"the key {pair[0]!r} is there twice")
-                    entries[at] = self.decode(value, pair[1])
-                return entries
+            case ListShape(element=element):
+                return tuple([self.decode(element, v) for v in _expect(data, list, "a list")])
+            case MapShape():
+                return self._map(shape, data)
+            case UnionShape():
+                return self._case(shape, data)
             case _:
                 assert_never(shape)
+
+    def _map(self, shape: MapShape, data: Json) -> dict[Any, Any]:
+        if shape.frozen and isinstance(data, dict):
+            data = [[_key(shape.key, key), value] for key, value in data.items()]
+        entries: dict[Any, Any] = {}
+        for pair in _expect(data, list, "a list of pairs of a key and a value"):
+            if not isinstance(pair, list) or len(pair) != 2:
+                raise CodecError(f"{show(pair):.200} should be a pair of a key and a value")
+            at = self.decode(shape.key, pair[0])
+            if at in entries:
+                raise CodecError(f"the key {pair[0]!r} is there twice")
+            entries[at] = self.decode(shape.value, pair[1])
+        return frozen_map(shape, entries.items()) if shape.frozen else entries
+
+    def _case(self, shape: UnionShape, data: Json) -> Any:
+        given = {data: []} if isinstance(data, str) else data
+        if not isinstance(given, dict) or len(given) != 1 or next(iter(given)) not in shape.names:
+            raise CodecError(
+                f"{show(data):.200} should be a case of {shape.name}, in the form "
+                f'{{"{shape.names[0]}": [fields]}}; its cases are: {", ".join(shape.names)}'
+            )
+        ((name, fields),) = given.items()
+        return self._class(shape.cases[shape.names.index(name)], fields, name)
 
     def _class(self, shape: ClassShape, data: Json, name: str) -> Any:
         values = _expect(data, list, f"the list of `{name}`'s fields")
@@ -242,8 +276,16 @@ class Codec:
 
 def _expect(data: Json, type_: type, what: str) -> Any:
     if not isinstance(data, type_) or (type_ is int and isinstance(data, bool)):
-        raise CodecError(f"{show(data)} should be {what}")
+        raise CodecError(f"{show(data):.200} should be {what}")
     return data
+
+
+def _key(shape: ConstantShape, text: object) -> Json:
+    """Return the key of a map for that of a JSON object or TOML table, which is always a string."""
+    if isinstance(text, str) and isinstance(shape, BoolShape | IntShape | IntegerShape):
+        with suppress(ValueError):
+            return json.loads(text)
+    return text
 
 
 def _integer(data: Json) -> int:
@@ -254,11 +296,13 @@ def _integer(data: Json) -> int:
     return number
 
 
-def _opaque(data: Json) -> object:
+def _opaque(data: Json, depth: int = 0) -> object:
     if isinstance(data, float) and not math.isfinite(data):
         raise CodecError(f"{data} is no opaque value")
     if isinstance(data, list):
-        return tuple(_opaque(part) for part in data)
+        if depth == _DEEPEST:
+            raise CodecError(f"an opaque value nested deeper than {_DEEPEST}")
+        return tuple(_opaque(part, depth + 1) for part in data)
     if isinstance(data, dict):
         if "hex" in data:
             return _integer(data)

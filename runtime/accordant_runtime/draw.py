@@ -15,6 +15,7 @@ from accordant_runtime.types import (
     EnumShape,
     IntegerShape,
     IntShape,
+    ListShape,
     MapShape,
     NodeShape,
     OpaqueShape,
@@ -22,6 +23,8 @@ from accordant_runtime.types import (
     SetShape,
     Shape,
     TupleShape,
+    UnionShape,
+    frozen_map,
     has_default,
 )
 
@@ -130,6 +133,17 @@ def drawer(shape: ConstantShape, nodes: Mapping[str, Sequence[NodeId]], pool: Po
                 return frozenset([one(random) for _ in range(size)])
 
             return elements
+        case ListShape(element=element):
+            item = drawer(element, nodes, pool)
+            return lambda random: tuple(
+                [item(random) for _ in range(int(random.random() * (pool.size + 1)))]
+            )
+        case UnionShape(cases=cases):
+            case_ = chooser([drawer(case, nodes, pool) for case in cases])
+            return lambda random: case_(random)(random)
+        case MapShape(key=key, value=value, frozen=True):
+            pairs = drawer(ListShape(TupleShape((key, value))), nodes, pool)
+            return lambda random: frozen_map(shape, pairs(random))
         case MapShape(key=key, value=value):
             some_key, some_value = drawer(key, nodes, pool), drawer(value, nodes, pool)
             keys = every(key, nodes)
@@ -170,6 +184,12 @@ def every(shape: Shape, nodes: Mapping[str, Sequence[NodeId]]) -> list[Any] | No
                 return None
             make = shape.make if isinstance(shape, ClassShape) else lambda *values: values
             return [make(*values) for values in product(*each)]
+        case OptionShape(content=content):
+            contents = every(content, nodes)
+            return None if contents is None else [None, *contents]
+        case UnionShape(cases=cases):
+            each = [found for case in cases if (found := every(case, nodes)) is not None]
+            return [value for found in each for value in found] if len(each) == len(cases) else None
         case _:
             return None
 

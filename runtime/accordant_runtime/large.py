@@ -33,13 +33,15 @@ def fingerprint(value: bytes) -> Fingerprint:
 
 
 def large_parts(value: object) -> Iterator[bytes]:
-    """Yield the large bytes in a message, or in any other value without maps."""
+    """Yield the large bytes in a message, or in any other value."""
     if isinstance(value, bytes):
         if len(value) >= LARGE:
             yield value
     elif isinstance(value, tuple | frozenset):
         for part in value:
             yield from large_parts(part)
+    elif isinstance(value, dict):
+        yield from large_parts(tuple(value.items()))
     elif dataclasses.is_dataclass(value):
         for field in dataclasses.fields(value):
             yield from large_parts(getattr(value, field.name))

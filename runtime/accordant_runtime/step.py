@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 import traceback
 from dataclasses import dataclass, replace
-from typing import Literal, TypeAlias, Union, assert_never
+from typing import Final, Literal, TypeAlias, Union, assert_never
 
 from accordant_runtime.contract import Answers, Effects, Message, NodeId, Role
 
@@ -121,22 +121,37 @@ class FailedAssertion:
     """An `assert` of a node's code that failed: the handler, and the line of the module.
 
     `extremum` is `min` or `max` if it is their implicit assertion that a set is not empty.
+    `index` is true if it is the implicit assertion that an index is in range.
     """
 
     handler: str
     line: int
     extremum: str | None = None
+    index: bool = False
 
     @property
     def detail(self) -> str:
         """What happened, for a person."""
+        if self.index:
+            return f"an index is out of range in line {self.line} of the generated module"
         if self.extremum is not None:
             return f"`{self.extremum}` of an empty set in line {self.line} of the generated module"
         return f"`assert` fails in line {self.line} of the generated module"
 
 
-def failed_assertion(code: Role, error: AssertionError | ValueError) -> FailedAssertion:
+ASSERTION_ERRORS: Final = (AssertionError, ValueError, IndexError)
+"""What a step may raise where an assertion of the spec fails, written or implicit."""
+
+
+def failed_assertion(code: Role, error: Exception) -> FailedAssertion:
     """Return which assertion of `code` has raised `error`; raise it again if none has."""
+    if isinstance(error, IndexError):
+        frames = traceback.extract_tb(error.__traceback__)
+        module = type(code).deliver.__code__.co_filename
+        own = [f for f in frames if f.filename == module and not f.name.startswith(("_", "<"))]
+        if not own or frames[-1].filename != module:
+            raise error
+        return FailedAssertion(f"{code.ROLE}.{own[-1].name}", own[-1].lineno or 0, index=True)
     empty = re.match(r"(min|max)\(\) .*empty", str(error))  # the words depend on Python's version
     if empty is None and not isinstance(error, AssertionError):
         raise error

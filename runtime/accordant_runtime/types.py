@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, TypeAlias, TypeVar, Union, assert_never
 
@@ -154,6 +154,25 @@ def has_default(shape: ConstantShape) -> bool:
             return has_default(value)
         case _:
             assert_never(shape)
+
+
+def inside(shape: Shape) -> Iterator[Shape]:
+    """Yield a shape and all shapes within it."""
+    yield shape
+    parts: tuple[Shape, ...]
+    match shape:
+        case TupleShape(parts=parts) | ClassShape(parts=parts) | UnionShape(cases=parts):
+            pass
+        case OptionShape(content=part) | SetShape(element=part) | ListShape(element=part):
+            parts = (part,)
+        case MapShape():
+            parts = shape.key, shape.value
+        case BoolShape() | IntShape() | IntegerShape() | NodeShape() | OpaqueShape() | EnumShape():
+            parts = ()
+        case _:
+            assert_never(shape)
+    for part in parts:
+        yield from inside(part)
 
 
 def default(shape: Shape) -> Any:

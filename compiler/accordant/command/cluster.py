@@ -132,6 +132,8 @@ def _value(text: str) -> Any:
         value = json.loads(text)
     except json.JSONDecodeError:
         return text
+    except RecursionError:
+        raise UsageError(f"`{text:.20}…` is nested too deeply") from None
     except ValueError:  # from `int`
         raise UsageError(f"`{text:.20}…` has an integer with too many digits") from None
     try:

@@ -112,6 +112,8 @@ class ControlServer:
             return Answer(value=await self._act(msgspec.json.decode(text, type=Command)))
         except (WentDown, TimeoutError) as error:
             return Answer(error=str(error), open=True)
+        except RecursionError:
+            return Answer(error="the request is nested too deeply")
         except _MISTAKES as error:
             return Answer(error=str(error))
 

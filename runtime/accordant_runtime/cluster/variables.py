@@ -7,6 +7,7 @@ from typing import Any
 
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Role
+from accordant_runtime.frozen import is_frozen_map
 from accordant_runtime.integers import show
 
 
@@ -28,7 +29,7 @@ def variables(codec: Codec, code: Role) -> dict[str, Any]:
 
 def encode_variable(codec: Codec, value: Any) -> Any:
     """Return a variable's value as JSON."""
-    if isinstance(value, dict):
+    if isinstance(value, dict) and not is_frozen_map(value):
         return [[codec.encode(key), encode_variable(codec, part)] for key, part in value.items()]
     if isinstance(value, list):
         return [encode_variable(codec, part) for part in value]

@@ -43,6 +43,7 @@ from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.types import (
     ConstantShape,
+    ListShape,
     MapShape,
     OptionShape,
     SetShape,
@@ -199,9 +200,18 @@ def _encoded(codec: Codec, value: object, shape: ConstantShape | None = None) ->
     if isinstance(shape, MapShape) and isinstance(value, dict):
         pairs = ([_encoded(codec, k), _encoded(codec, v, shape.value)] for k, v in value.items())
         return sorted(pairs, key=json.dumps)
-    if isinstance(value, list):
-        return [_encoded(codec, part) for part in value]
+    if isinstance(shape, OptionShape):
+        return _encoded(codec, value, shape.content)
+    if isinstance(value, list | tuple):
+        return [_encoded(codec, part, _part(shape, index)) for index, part in enumerate(value)]
     return value if isinstance(value, dict) else codec.encode(value)
+
+
+def _part(shape: Shape | None, index: int) -> Shape | None:
+    """Return the shape of one part of a list or tuple, if it is known."""
+    if isinstance(shape, TupleShape) and index < len(shape.parts):
+        return shape.parts[index]
+    return shape.element if isinstance(shape, ListShape) else None
 
 
 def decode_constants(

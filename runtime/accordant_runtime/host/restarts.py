@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final, Literal, TypeAlias
 
 from accordant_runtime.contract import Message, Module, NodeId, Role, given_up, pausing, stopping
+from accordant_runtime.frozen import is_frozen_map
 from accordant_runtime.storage.directory import StorageError
 
 Beginning: TypeAlias = Literal["start", "recover", "go on"]
@@ -92,7 +93,7 @@ def resume(code: Role, state: tuple[tuple[str, Any], ...]) -> None:
 
 def _fixed(value: Any) -> object:
     """Return a variable as a value that can be stored."""
-    if isinstance(value, dict):
+    if isinstance(value, dict) and not is_frozen_map(value):
         return _MAP, tuple([(key, _fixed(entry)) for key, entry in value.items()])
     if isinstance(value, set):
         return _SET, frozenset(value)

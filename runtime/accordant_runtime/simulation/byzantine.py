@@ -17,7 +17,16 @@ from accordant_runtime.contract import Message, Module, NodeId, forgeable, most_
 from accordant_runtime.draw import Draw, Pool, drawer
 from accordant_runtime.membership import by_role, nodes, parameters
 from accordant_runtime.step import Forge
-from accordant_runtime.types import ClassShape, IntegerShape, OptionShape, Shape, TupleShape, Types
+from accordant_runtime.types import (
+    ClassShape,
+    IntegerShape,
+    ListShape,
+    OptionShape,
+    Shape,
+    TupleShape,
+    Types,
+    UnionShape,
+)
 
 _AROUND = 0.9
 """The share of values that are taken from what is on its way, if there are any of the type."""
@@ -129,5 +138,10 @@ def _collect(shape: Shape, value: Any, known: dict[Shape, list[object]]) -> None
                 _collect(part, inner, known)
         case OptionShape(content=content) if value is not None:
             _collect(content, value, known)
+        case ListShape(element=element):
+            for one in value:
+                _collect(element, one, known)
+        case UnionShape(cases=cases):
+            _collect(cases[shape.index(value)], value, known)
         case _:
             pass

@@ -32,6 +32,7 @@ from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink
+from accordant_runtime.simulation.shrink_collections import shrink_collections
 from accordant_runtime.simulation.shrink_integers import shrink_integers
 from accordant_runtime.simulation.simulator import Run, simulate
 from accordant_runtime.simulation.transcript import lines
@@ -459,5 +460,6 @@ def reproduce(plan: Plan, seed: int, *, max_replays: int = 2000) -> Reproduced |
         module, plan.model, violation.kind, violation.name, invariants=plan.invariants
     )
     shrunk = shrink(run.schedule, attempt, max_replays=max_replays)
+    shrunk = shrink_collections(Types(module), shrunk, attempt, max_replays)
     shrunk = shrink_integers(Types(module), shrunk, attempt, max_replays)
     return Reproduced(violation, run.schedule, shrunk)

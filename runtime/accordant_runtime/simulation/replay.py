@@ -37,6 +37,7 @@ from accordant_runtime.simulation.network import Sent
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.simulation.record import Record, Taken
 from accordant_runtime.step import (
+    ASSERTION_ERRORS,
     Crash,
     Deliver,
     FailedAssertion,
@@ -147,7 +148,7 @@ def replay(
                 raise ReplayError(index, step, str(error)) from None
             skipped.append(index)
             continue
-        except (AssertionError, ValueError) as error:
+        except ASSERTION_ERRORS as error:
             failed = failed_assertion(player.nodes[step.node].code, error)
             taken.append(step)
             records.append(Taken(index, step, None))

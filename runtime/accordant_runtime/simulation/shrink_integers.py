@@ -17,11 +17,15 @@ from accordant_runtime.step import Deliver, Forge, Request, Step, Timeout
 from accordant_runtime.types import (
     ClassShape,
     IntegerShape,
+    ListShape,
+    MapShape,
     OptionShape,
     SetShape,
     Shape,
     TupleShape,
     Types,
+    UnionShape,
+    frozen_map,
 )
 
 _BISECTIONS = 32
@@ -130,5 +134,12 @@ def _mapped(shape: Shape, value: Any, rule: Callable[[int], int]) -> Any:
             return _mapped(content, value, rule)
         case SetShape(element=element):
             return frozenset(_mapped(element, one, rule) for one in value)
+        case ListShape(element=element):
+            return tuple(_mapped(element, one, rule) for one in value)
+        case MapShape(key=key, value=entry):
+            pair = TupleShape((key, entry))
+            return frozen_map(shape, (_mapped(pair, one, rule) for one in value.items()))
+        case UnionShape(cases=cases):
+            return _mapped(cases[shape.index(value)], value, rule)
         case _:
             return value

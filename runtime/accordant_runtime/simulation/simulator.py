@@ -55,6 +55,7 @@ from accordant_runtime.simulation.world import (
     VirtualWorld,
 )
 from accordant_runtime.step import (
+    ASSERTION_ERRORS,
     Deliver,
     FailedAssertion,
     Handled,
@@ -254,7 +255,7 @@ class Simulation:
                             effects = node.timeout(content)
                         else:
                             effects = node.request(content)
-                    except (AssertionError, ValueError) as error:
+                    except ASSERTION_ERRORS as error:
                         self._fail(node, error)
                         effects = None
                     if effects and effects[0].__class__ is ask_type:
@@ -345,7 +346,7 @@ class Simulation:
         try:
             effects = call(node.code, step, answers) if effects is None else effects
             effects = self._questions.settle(node.code, step, effects, answers, answer)
-        except (AssertionError, ValueError) as error:
+        except ASSERTION_ERRORS as error:
             # The step has no end that an observer could compare.
             self._fail(node, error)
             witness.record(self._world.now, answered(step, answers), None)
@@ -354,7 +355,7 @@ class Simulation:
             witness.after(self._world.now, answered(step, answers), node.code, effects)
         return effects
 
-    def _fail(self, node: Node, error: AssertionError | ValueError) -> None:
+    def _fail(self, node: Node, error: Exception) -> None:
         """End the run with a step in which the code's own `assert` has failed."""
         self._failed = failed_assertion(node.code, error)
 

@@ -53,6 +53,8 @@ from accordant_runtime.types import (
     EnumShape,
     IntegerShape,
     IntShape,
+    ListShape,
+    MapShape,
     NodeShape,
     OpaqueShape,
     OptionShape,
@@ -60,6 +62,8 @@ from accordant_runtime.types import (
     Shape,
     TupleShape,
     Types,
+    UnionShape,
+    frozen_map,
 )
 
 CHOICES = st.integers(min_value=0, max_value=1 << 16)
@@ -96,6 +100,12 @@ def values(
             return st.none() | inner(content)
         case SetShape(element=element):
             return st.frozensets(inner(element), max_size=pool)
+        case ListShape(element=element):
+            return st.lists(inner(element), max_size=pool).map(tuple)
+        case MapShape(key=key, value=value):
+            return inner(ListShape(TupleShape((key, value)))).map(partial(frozen_map, shape))
+        case UnionShape(cases=cases):
+            return st.one_of([inner(case) for case in cases])
         case _:
             assert_never(shape)
 

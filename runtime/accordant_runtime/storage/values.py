@@ -1,10 +1,10 @@
 """Durable values as bytes that say themselves what they are.
 
 A durable variable has no type that could be asked for at run time, so its value is written with the
-names of what it is made of: MessagePack, in which a tuple is an array, and sets, members of enums,
-values of the module's classes and integers beyond 64 bits are extensions. Equal values have equal
-bytes, also where a set iterates in another order: the bytes of keys are compared. (Other values may
-have large parts, of which only the files are named; of these equal ones may have several.)
+names of what it is made of: MessagePack, in which a tuple is an array, and sets, maps, members of
+enums, values of the module's classes and integers beyond 64 bits are extensions. Equal values have
+equal bytes, also where a set iterates in another order: the bytes of keys are compared. (Other
+values may have large parts, of which only the files are named; equal ones may have several.)
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from typing import Any, Final
 import msgspec
 
 from accordant_runtime.contract import Module
+from accordant_runtime.frozen import FrozenMap, is_frozen_map
 from accordant_runtime.integers import PACKED, from_bytes, show, to_bytes
 from accordant_runtime.large import LARGE
 from accordant_runtime.storage.files import ValueFileError, ValueFiles
@@ -26,6 +27,7 @@ _ENUM: Final = 2
 _CLASS: Final = 3
 _FILE: Final = 4
 _INTEGER: Final = 5
+_MAP: Final = 6
 _SIMPLE: Final = frozenset({str, int, bytes})
 _PLAIN: Final = frozenset({str, int, bytes, bool, type(None)})
 
@@ -42,7 +44,8 @@ class ValueCodec:
 
     def __init__(self, module: Module, files: ValueFiles | None = None) -> None:
         self._files = files
-        self._integers = Types(module).has_integers()  # counters and opaque values have 64 bits
+        types = Types(module)
+        self._integers = types.has_integers()  # counters and opaque values have 64 bits
         classes = [
             class_
             for class_ in vars(module).values()
@@ -51,6 +54,7 @@ class ValueCodec:
         self._enums = {c.__name__: c for c in classes if issubclass(c, enum.Enum)}
         made = [
             *module.RECORDS.values(),
+            *(case.make for union in types.unions() for case in union.cases),
             *module.OUTPUTS.values(),
             *module.TIMERS.values(),
             *(c for c in classes if issubclass(c, tuple)),
@@ -102,6 +106,9 @@ class ValueCodec:
         if kind is frozenset or kind is set:
             elements = sorted(self._encode(self._plain(element, files)) for element in value)
             return msgspec.msgpack.Ext(_SET, self._encode(elements))
+        if is_frozen_map(value):
+            entries = sorted(self._encode(self._plain(entry, files)) for entry in value.items())
+            return msgspec.msgpack.Ext(_MAP, self._encode(entries))
         if isinstance(value, enum.Enum):
             return msgspec.msgpack.Ext(_ENUM, self._encode([kind.__name__, value.value]))
         name = self._names.get(kind)
@@ -122,6 +129,8 @@ class ValueCodec:
             return self._files.read(*parts)
         if code == _SET:
             return frozenset([_tuples(self._decode(element)) for element in parts])
+        if code == _MAP:
+            return FrozenMap([_tuples(self._decode(entry)) for entry in parts])
         name, *fields = parts
         if code == _ENUM:
             return self._enums[name](*fields)
@@ -142,6 +151,8 @@ def _same(value: Any) -> Any:
         return int(value)
     if kind is tuple or kind is frozenset:
         return kind([_same(part) for part in value])
+    if is_frozen_map(value):
+        return FrozenMap(map(_same, value.items()))
     if dataclasses.is_dataclass(value):
         return kind(*[_same(getattr(value, field.name)) for field in dataclasses.fields(value)])
     return value

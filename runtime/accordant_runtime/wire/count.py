@@ -16,6 +16,9 @@ from typing import Final
 MOST_VALUES: Final = 256 * 1024
 """The most that a message may have."""
 
+MOST_LIST_VALUES: Final = 2 * 1024 * 1024
+"""The same for a message whose type holds a list or a map, and so may carry a whole log."""
+
 # By the first byte of a value: the bytes that it has without what is counted by a length, and the
 # width of that length, which comes next. The contents of arrays and maps are values themselves.
 _SIZES: Final = bytes(

@@ -17,8 +17,17 @@ import msgspec
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.integers import INPUT_BITS, show
 from accordant_runtime.large import LARGE
-from accordant_runtime.types import ClassShape, OpaqueShape, OptionShape, Shape, Types
-from accordant_runtime.wire.count import MOST_VALUES, has_more
+from accordant_runtime.types import (
+    ClassShape,
+    ListShape,
+    MapShape,
+    OpaqueShape,
+    OptionShape,
+    Shape,
+    Types,
+    inside,
+)
+from accordant_runtime.wire.count import MOST_LIST_VALUES, MOST_VALUES, has_more
 from accordant_runtime.wire.frames import DEFAULT_LIMIT, FIRST_MESSAGE, KIND_SIZE, FrameError, frame
 from accordant_runtime.wire.hearing import Hearing
 from accordant_runtime.wire.numbers import decoders
@@ -52,7 +61,7 @@ class MessageCodec:
 
     It is that of the node `own`, if that is given, and believes a sender what its role can say.
     A frame has at most `frame_limit` bytes after its length, and the body of a message at most
-    `message_limit`, and at most `MOST_VALUES` values.
+    `message_limit`, and at most `MOST_VALUES` values, or `MOST_LIST_VALUES`.
     """
 
     def __init__(
@@ -70,11 +79,14 @@ class MessageCodec:
         # By class: the kind, what makes a sequence of the fields, and which of these may be bytes.
         self._encoders: dict[type, tuple[int, Convert, list[int]]] = {}
         self._decoders: dict[int, Callable[[Body], Message]] = {}
+        self._most: dict[int, int] = {}  # values, by kind
         for kind, class_ in enumerate(module.MESSAGES.values(), FIRST_MESSAGE):
             shape = types.of_class(class_)
             opaque = [i for i, part in enumerate(shape.parts) if _may_be_bytes(part)]
             self._encoders[class_] = kind, fields(shape), opaque
             self._decoders[kind] = _decoder(shape, nodes)
+            long = any(isinstance(part, ListShape | MapShape) for part in inside(shape))
+            self._most[kind] = MOST_LIST_VALUES if long else MOST_VALUES
         self._hearing: Hearing | None = None
         self._heard: Mapping[NodeId, frozenset[int]] = {}
         if own is not None and isinstance(nodes, Mapping):
@@ -106,8 +118,9 @@ class MessageCodec:
             raise FrameError(
                 f"a message {name} of {large.size} bytes; the limit is {self._message_limit}"
             )
-        if large.size > MOST_VALUES and has_more(large.parts, MOST_VALUES):
-            raise FrameError(f"a message {name} of more than {MOST_VALUES} values")
+        most = self._most[kind]
+        if large.size > most and has_more(large.parts, most):
+            raise FrameError(f"a message {name} of more than {most} values")
         return large
 
     def decode(self, kind: int, body: Body, sender: NodeId | None = None) -> Message:
@@ -121,8 +134,12 @@ class MessageCodec:
         decode = self._decoders.get(kind)
         if decode is None:
             raise FrameError(f"a frame of the unknown kind {kind}")
-        if len(body) > MOST_VALUES and has_more((body,), MOST_VALUES):
-            raise FrameError(f"a message of kind {kind} with more than {MOST_VALUES} values")
+        if (
+            len(body) > MOST_VALUES
+            and len(body) > (most := self._most[kind])
+            and has_more((body,), most)
+        ):
+            raise FrameError(f"a message of kind {kind} with more than {most} values")
         try:
             return decode(body)
         except _REASONS as error:

@@ -25,13 +25,16 @@ import msgspec
 from accordant_runtime.types import (
     ClassShape,
     IntShape,
+    ListShape,
+    MapShape,
     OptionShape,
     SetShape,
     Shape,
     TupleShape,
+    UnionShape,
 )
 from accordant_runtime.wire.frames import FrameError
-from accordant_runtime.wire.values import HIGHEST, UNBOUNDED, Nodes, wire_type
+from accordant_runtime.wire.values import HIGHEST, UNBOUNDED, Nodes, case_of, pairs_of, wire_type
 
 Decode: TypeAlias = Callable[[bytes | bytearray], Any]
 
@@ -80,7 +83,12 @@ def _greatest(shape: Shape, value: Any) -> int:
             return max(map(_greatest, parts, value), default=0)
         case OptionShape(content=content):
             return 0 if value is None else _greatest(content, value)
-        case SetShape(element=element):
+        case MapShape():
+            return _greatest(pairs_of(shape), value)
+        case UnionShape(cases=cases):
+            index, fields = case_of(value)
+            return _greatest(cases[index], fields)
+        case SetShape(element=element) | ListShape(element=element):
             return max((_greatest(element, one) for one in value), default=0)
         case _:
             return 0

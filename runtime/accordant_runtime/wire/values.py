@@ -10,6 +10,9 @@ call.
 A value of the type `int` is a MessagePack integer if it fits one, and otherwise bytes in two's
 complement. Its size is limited in both directions (`integers.py`).
 
+A list or set is an array, a map an array of pairs, and the case of a union an array of its position
+and its fields. Types are not recursive, so only opaque values need a limit on their depth.
+
 An opaque value is a `str`, `int` of 64 bits, `bytes`, `bool`, finite `float`, or a tuple of these.
 (NaN does not equal itself, and JSON, in which traces are written, has no word for the rest.)
 """
@@ -18,8 +21,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
-from operator import attrgetter
+from functools import partial, reduce
+from operator import attrgetter, or_
 from typing import Annotated, Any, Final, Literal, TypeAlias, assert_never
 
 import msgspec
@@ -32,12 +35,16 @@ from accordant_runtime.types import (
     EnumShape,
     IntegerShape,
     IntShape,
+    ListShape,
+    MapShape,
     NodeShape,
     OpaqueShape,
     OptionShape,
     SetShape,
     Shape,
     TupleShape,
+    UnionShape,
+    frozen_map,
 )
 
 Convert: TypeAlias = Callable[[Any], Any]
@@ -92,8 +99,37 @@ def wire_type(shape: Shape, nodes: Nodes, number: Any = BOUNDED) -> Any:
             return wire_type(content, nodes, number) | None
         case SetShape(element=element):
             return list.__class_getitem__(wire_type(element, nodes, number))
+        case ListShape(element=element):
+            return tuple.__class_getitem__((wire_type(element, nodes, number), ...))
+        case MapShape():
+            return wire_type(pairs_of(shape), nodes, number)
+        case UnionShape(names=names, cases=cases):
+            structs = [
+                msgspec.defstruct(
+                    name,
+                    [
+                        (f"f{i}", wire_type(part, nodes, number))
+                        for i, part in enumerate(case.parts)
+                    ],
+                    tag=tag,
+                    array_like=True,
+                    forbid_unknown_fields=True,
+                )
+                for tag, (name, case) in enumerate(zip(names, cases, strict=True))
+            ]
+            return reduce(or_, structs)
         case _:
             assert_never(shape)
+
+
+def pairs_of(shape: MapShape) -> ListShape:
+    """Return the shape of a map's entries, as which it travels."""
+    return ListShape(TupleShape((shape.key, shape.value)))
+
+
+def case_of(value: Any) -> tuple[int, tuple[Any, ...]]:
+    """Return the position and the fields of a union's case that was decoded."""
+    return value.__struct_config__.tag, msgspec.structs.astuple(value)
 
 
 def _names(roles: tuple[str, ...], nodes: Nodes) -> tuple[NodeId, ...]:
@@ -133,8 +169,27 @@ def from_wire(shape: Shape) -> Convert | None:
             if each is None:
                 return frozenset
             return lambda value: frozenset([each(one) for one in value])
+        case ListShape(element=element):
+            item = from_wire(element)
+            return None if item is None else lambda value: tuple([item(one) for one in value])
+        case MapShape():
+            return partial(_unpack_map, shape, from_wire(pairs_of(shape)) or tuple)
+        case UnionShape(cases=cases):
+            return partial(_unpack_case, [from_wire(case) for case in cases])
         case _:
             assert_never(shape)
+
+
+def _unpack_map(shape: MapShape, convert: Convert, value: Any) -> Any:
+    entries = dict(convert(value))
+    if len(entries) < len(value):
+        raise UnfitError("a map with a repeated key")
+    return frozen_map(shape, entries.items())
+
+
+def _unpack_case(converts: Sequence[Any], value: Any) -> Any:
+    index, parts = case_of(value)
+    return converts[index](parts)
 
 
 def opaque(value: Any, depth: int = 0) -> Any:
@@ -212,11 +267,21 @@ def to_wire(shape: Shape, bits: int = MESSAGE_BITS) -> Convert | None:
         case OptionShape(content=content):
             some = to_wire(content, bits)
             return None if some is None else lambda value: None if value is None else some(value)
-        case SetShape(element=element):
+        case SetShape(element=element) | ListShape(element=element):
             each = to_wire(element, bits)
             return None if each is None else lambda value: [each(one) for one in value]
+        case MapShape():
+            pairs = to_wire(pairs_of(shape), bits) or list
+            return lambda value: pairs(value.items())
+        case UnionShape(cases=cases):
+            return partial(_pack_case, shape, [fields(case, bits) for case in cases])
         case _:
             assert_never(shape)
+
+
+def _pack_case(shape: UnionShape, converts: Sequence[Convert], value: object) -> list[Any]:
+    index = shape.index(value)
+    return [index, *converts[index](value)]
 
 
 def _pack_integer(bits: int, value: object) -> int | bytes:
