@@ -8,7 +8,7 @@ conjunct. Questions are asked right before the condition that depends on the ans
 from __future__ import annotations
 
 from accordant.check import checked
-from accordant.emit.expressions import Code
+from accordant.emit.expressions import Code, is_simple
 from accordant.emit.frame import Frame
 from accordant.emit.simplify import asks, conjuncts
 from accordant.emit.strength import Strength
@@ -95,14 +95,3 @@ class Conditions(Frame):
             case _:
                 pass
         return Code(f"{code.above(Strength.COMPARE)} is not None", Strength.COMPARE), place
-
-
-def is_simple(node: checked.Expression) -> bool:
-    """Whether an expression is a name or an attribute: cheap to write, and narrowed by a test."""
-    match node:
-        case checked.Local() | checked.Read():
-            return True
-        case checked.FieldOf(subject=subject):
-            return is_simple(subject)
-        case _:
-            return False

@@ -11,8 +11,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from accordant.check import checked
-from accordant.check.types import RecordType, RoleType, Type
-from accordant.emit.expressions import Code, Expressions
+from accordant.check.types import BoolType, RecordType, RoleType, Type
+from accordant.check.walk import expanded, parts
+from accordant.emit.expressions import Code, Expressions, Generator, ranges
 from accordant.emit.scopes import Names
 from accordant.emit.strength import Strength
 from accordant.emit.text import comment, docstring, literal, source_line
@@ -101,7 +102,7 @@ class _Writer(Expressions):
                 for loops, condition in self.failures(body):
                     yield [*own, *loops], condition
                 self.leave(own)
-            case checked.CallDefinition():
+            case checked.CallDefinition() if not _indexes_in(node.arguments):
                 self.define(node)
                 yield from self.failures(node.definition.body)
             case checked.Logical(operator="implies", left=left, right=right):
@@ -116,10 +117,10 @@ class _Writer(Expressions):
             return self.nodes[type_.name]
         return Expressions.domain(self, type_)
 
-    def generator(self, node: checked.Sum | checked.SetOf) -> str:
+    def generator(self, node: Generator) -> str:
         """Return a generator expression, whose names hide nothing."""
-        loops = self.bind(tuple(one.binding for one in node.ranges))
-        for one, (name, _) in zip(node.ranges, loops, strict=True):
+        loops = self.bind(tuple(one.binding for one in ranges(node)))
+        for one, (name, _) in zip(ranges(node), loops, strict=True):
             if one.parts is not None:
                 self.refer(one.parts, name)
         text = Expressions.generator(self, node)
@@ -149,14 +150,29 @@ class _Writer(Expressions):
         for parameter, text in zip(node.definition.parameters, texts, strict=True):
             self.locals[parameter.number] = text
 
+    def variable(self, node: checked.Read) -> str:
+        """Return the attribute that holds a constant of any node."""
+        if node.node is None:
+            return Expressions.variable(self, node)
+        role = node.node.type
+        assert isinstance(role, RoleType)
+        attribute = self.names.variable(role, node.variable.name)
+        return f"{self.nodes[role.name]}[{self.code(node.node).text}].{attribute}"
+
+    def negation(self, node: checked.Expression) -> Code:
+        """Return the negation; that of a condition with an index out of range is true."""
+        if _is_partial(node):
+            return Code(f"not {self.code(node).text}", Strength.NOT)
+        return Expressions.negation(self, node)
+
     def code(self, node: checked.Expression) -> Code:
         """Return an expression over the constants of any node."""
+        code = self.unguarded(node)
+        return Code(f"_defined(lambda: {code.text})") if _is_partial(node) else code
+
+    def unguarded(self, node: checked.Expression) -> Code:
+        """Return an expression that raises `IndexError` for an index out of range."""
         match node:
-            case checked.Read(node=owner, variable=variable) if owner is not None:
-                assert isinstance(owner.type, RoleType)
-                attribute = self.names.variable(owner.type, variable.name)
-                nodes = self.nodes[owner.type.name]
-                return Code(f"{nodes}[{self.code(owner).text}].{attribute}")
             case checked.SingleNode(type=role):
                 return Code(f"next(iter({self.nodes[role.name]}))")
             case checked.OwnerOf(type=role, subject=subject):
@@ -169,7 +185,7 @@ class _Writer(Expressions):
                 self.leave(loops)
                 return Code(text)
             case checked.QuantifiedIn(kind=kind, binding=binding, domain=domain, body=body):
-                through = self.code(domain).above(Strength.OR)
+                through = self.elements(domain).above(Strength.OR)
                 loops = self.bind((binding,))
                 ((name, _),) = loops
                 if node.parts is not None:
@@ -178,6 +194,8 @@ class _Writer(Expressions):
                 self.leave(loops)
                 return Code(text)
             case checked.CallDefinition():
+                if _indexes_in(node.arguments):
+                    return self.code(expanded(node))
                 self.define(node)
                 return self.code(node.definition.body)
             case checked.Call():
@@ -199,6 +217,21 @@ class _Writer(Expressions):
                     name = pattern.type.fields[index][0]
                     place = f"{value}.{self.names.field(self.names.type(pattern.type), name)}"
                 self.refer(part, place)
+
+
+def _indexes_in(nodes: tuple[checked.Expression, ...]) -> bool:
+    return any(isinstance(part, checked.Element) for part in checked.walk(nodes))
+
+
+def _is_partial(node: checked.Expression) -> bool:
+    """Whether `node` is the smallest condition around an element of a list."""
+
+    def indexes(part: checked.Expression) -> bool:
+        inner = (one for one in parts(part) if not isinstance(one.type, BoolType))
+        return isinstance(part, checked.Element) or any(map(indexes, inner))
+
+    inlined = isinstance(node, checked.Call | checked.CallDefinition)
+    return isinstance(node.type, BoolType) and not inlined and indexes(node)
 
 
 def _function(kind: str) -> str:

@@ -62,7 +62,9 @@ def _inlined(let: object, rest: Statements) -> Statements | None:
             | checked.QuantifiedIn
             | checked.Sum
             | checked.SetOf
-            | checked.Best,
+            | checked.Best
+            | checked.ListOf
+            | checked.MapOf,
         )
         for node in nodes
     ):

@@ -12,8 +12,9 @@ from dataclasses import dataclass
 from typing import assert_never
 
 from accordant.check import checked
-from accordant.check.types import Type
+from accordant.check.types import MapType, Type
 from accordant.check.walk import all_statements, own_expressions
+from accordant.emit.lists import holds_lists
 from accordant.emit.sets import holds_sets
 from accordant.emit.simplify import Statements, variables_read, walk
 
@@ -44,7 +45,9 @@ class Durability:
         """Return the durable place that a statement writes, if it is exactly one."""
         match statement:
             case checked.Assign(variable=variable, keys=keys) if self.keeps(variable):
-                return None if holds_sets(variable) else Place(variable, keys)
+                whole_map = isinstance(statement.value.type, MapType)
+                in_parts = whole_map or holds_sets(variable) or holds_lists(variable)
+                return None if in_parts else Place(variable, keys)
             case checked.Become() if self.state:
                 return Place(None, ())
             case (
@@ -71,7 +74,7 @@ class Durability:
                 assert_never(statement)
 
     def writes_many(self, statement: checked.Statement) -> bool:
-        """Whether a statement writes any number of durable map entries or set elements."""
+        """Whether a statement writes any number of durable map entries or elements."""
         return (
             isinstance(statement, checked.Assign | checked.Clear)
             and self.keeps(statement.variable)

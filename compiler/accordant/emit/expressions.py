@@ -7,18 +7,29 @@ embeds it knows whether parentheses are due.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias, assert_never
 
 from accordant.check import checked
-from accordant.check.types import EnumType, QuorumType, RoleType, SetType, Type
-from accordant.diagnostics import Code as Mistake
-from accordant.diagnostics import Diagnostic, Span, SpecError
+from accordant.check.types import (
+    EnumType,
+    ListType,
+    MapType,
+    OpaqueType,
+    QuorumType,
+    RoleType,
+    SetType,
+    Type,
+    UnionType,
+    element_type,
+)
 from accordant.emit import types
 from accordant.emit.scopes import Names
 from accordant.emit.sets import in_order
 from accordant.emit.strength import Strength
+from accordant.emit.values import frozen
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +49,7 @@ class Code:
         return self.above(Strength.UNARY)
 
 
+Generator: TypeAlias = checked.Sum | checked.SetOf | checked.ListOf | checked.MapOf
 _Operator: TypeAlias = Literal["=", "!=", "<", "<=", ">", ">="]
 
 _MIRRORED: Mapping[_Operator, _Operator] = {
@@ -49,6 +61,12 @@ _MIRRORED: Mapping[_Operator, _Operator] = {
     ">=": "<=",
 }
 _SIGNS = {"=": "==", "!=": "!=", "<": "<", "<=": "<=", ">": ">", ">=": ">="}
+
+_FIXED = (
+    *(checked.FieldOf, checked.Local, checked.Call, checked.Every),
+    *(checked.Element, checked.Content, checked.Best, checked.Interval),
+)
+"""Expressions whose value, if it is a set, is a `frozenset`."""
 
 
 @dataclass(slots=True)
@@ -93,9 +111,13 @@ class Expressions:
 
     def is_fixed(self, node: checked.Expression) -> bool:
         """Whether the value of a set expression is a `frozenset`."""
-        return isinstance(node, checked.FieldOf | checked.Local | checked.Call | checked.Every) or (
-            isinstance(node, checked.Read) and node.variable.kind == "const"
-        )
+        match node:
+            case checked.Read():
+                return node.variable.kind == "const"
+            case checked.Lookup():
+                return not isinstance(_root(node), checked.Read)
+            case _:
+                return isinstance(node, _FIXED)
 
     def code(self, node: checked.Expression) -> Code:
         """Return an expression."""
@@ -107,8 +129,8 @@ class Expressions:
                 return Code("self.id")
             case checked.SingleNode(type=role):
                 return Code(f"{self.cluster}.{self.names.nodes_of(role)}[0]")
-            case checked.Read(variable=variable):
-                return Code(f"self.{self.names.variable(self.role, variable.name)}")
+            case checked.Read():
+                return self.stored(self.variable(node), node.type)
             case checked.BoolValue(value=value):
                 return Code(str(value))
             case checked.EnumValue(type=enum, member=member):
@@ -157,7 +179,7 @@ class Expressions:
             case checked.QuantifiedIn(kind=kind, binding=binding, domain=domain, body=body):
                 function = "all" if kind == "forall" else "any"
                 name = self.locals[binding.number]
-                domain_text = self.code(domain).above(Strength.OR)
+                domain_text = self.elements(domain).above(Strength.OR)
                 return Code(f"{function}({self.text(body)} for {name} in {domain_text})")
             case checked.AskValue(question=question):
                 return Code(f"{self.names.answer(question)}(answers)")
@@ -187,10 +209,44 @@ class Expressions:
                 return self.best(node)
             case checked.Extremum():
                 return Code(f"{node.kind}({self.texts((node.left, node.right))})")
+            case checked.Size(set=checked.Interval(start=start, stop=stop)):
+                # `len` of a range overflows beyond 63 bits.
+                return Code(f"max({_operation('-', self.code(stop), self.code(start)).text}, 0)")
             case checked.Size():
                 return Code(f"len({self.text(node.set)})")
             case checked.Sum():
                 return Code(f"sum({self.generator(node)})")
+            case checked.ListValue(elements=elements):
+                return Code(f"({self.texts(elements)}{',' if len(elements) == 1 else ''})")
+            case checked.Concat():
+                return _operation("+", self.code(node.left), self.code(node.right))
+            case checked.Length():
+                return Code(f"len({self.text(node.list)})")
+            case checked.Element():
+                return self.element(node)
+            case checked.Slice():
+                return self.slice(node)
+            case checked.IsPrefix():
+                return Code(f"_is_prefix({self.texts((node.left, node.right))})")
+            case checked.Interval():
+                return Code(f"frozenset({self.elements(node).text})")
+            case checked.ListOf():
+                return Code(f"tuple({self.generator(node)})")
+            case checked.EmptyMap():
+                return Code("_FrozenMap()")
+            case checked.MapOf():
+                return Code(f"_map({{{self.generator(node)}}}, {self.absent(node.type)})")
+            case checked.Updated():
+                arguments = [self.texts((node.subject, node.key, node.value))]
+                if isinstance(node.type, MapType):
+                    return Code(f"_with_entry({arguments[0]}, {self.absent(node.type)})")
+                return Code(f"_with_element({arguments[0]})")
+            case checked.UnionValue():
+                return Code(f"{self.names.type(node.case)}({self.texts(node.parts)})")
+            case checked.IsCase():
+                return Code(f"isinstance({self.text(node.subject)}, {self.names.type(node.case)})")
+            case checked.Content():
+                return self.content(node)
             case (
                 checked.Match()
                 | checked.InPhase()
@@ -207,29 +263,46 @@ class Expressions:
 
     def best(self, node: checked.Best) -> Code:
         """Return `min` or `max` of a set. Ties go to the first element in the order of `pick`."""
-        arguments = [self.text(node.set)]
+        arguments = [self.elements(node.set).text]
         if node.key is not None:
             name = self.locals[node.each.binding.number]
             key = f"key=lambda {name}: {self.text(node.key)}"
-            arguments = [in_order(arguments[0], node.type), key]
+            arguments = [self.in_order(node.set), key]
         if node.default is not None:
-            arguments.append(f"default={self.text(node.default)}")
+            arguments.append(f"default={self.fixed(node.default).text}")
         return Code(f"{node.kind}({', '.join(arguments)})")
 
     def operand(self, node: checked.Expression) -> str:
         """Return the text of an expression where a conditional one needs parentheses."""
         return _at_least(self.code(node), Strength.OR)
 
-    def generator(self, node: checked.Sum | checked.SetOf) -> str:
-        """Return a generator expression, without its parentheses."""
-        text = self.text(node.element)
-        for one in node.ranges:
+    def elements(self, node: checked.Expression) -> Code:
+        """Return a set or list that is only iterated or searched, so a range need not be built."""
+        if isinstance(node, checked.Interval):
+            from_zero = isinstance(node.start, checked.IntValue) and node.start.value == 0
+            return Code(f"range({self.texts((node.start, node.stop)[from_zero:])})")
+        return self.code(node)
+
+    def in_order(self, node: checked.Expression) -> str:
+        """Return the elements of a set or list as a sequence, in a repeatable order."""
+        if isinstance(node, checked.Interval) or isinstance(node.type, ListType):
+            return _at_least(self.elements(node), Strength.OR)
+        return in_order(self.text(node), element_type(node.type))
+
+    def generator(self, node: Generator) -> str:
+        """Return the inside of a generator expression or comprehension."""
+        text = self.fixed(node.element).text
+        if isinstance(node, checked.MapOf):
+            text = f"{self.locals[node.each.binding.number]}: {text}"
+        for one in ranges(node):
             whole = one.domain is None or isinstance(one.domain, checked.Every)
             domain = (
-                self.operand(one.domain)
+                _at_least(self.elements(one.domain), Strength.OR)
                 if one.domain and not whole
                 else self.domain(one.binding.type)
             )
+            if isinstance(node, checked.MapOf) and one.domain is not None and not whole:
+                domain = self.in_order(one.domain)  # a `dict` shows its order of insertion
             text += f" for {self.locals[one.binding.number]} in {domain}"
         if node.condition is not None:
             text += f" if {self.operand(node.condition)}"
@@ -264,20 +337,60 @@ class Expressions:
         )
         return Code(f"{_at_least(self.code(node.set), level)} {sign} {change.above(level)}", level)
 
+    # --- lists and unions ---
+
+    def element(self, node: checked.Element) -> Code:
+        """Return an element of a list; only a literal index may count from the end."""
+        items, index = self.code(node.list), node.index
+        if node.from_end:
+            return Code(f"{items.atom}[-{node.from_end}]")
+        if isinstance(index, checked.IntValue) and index.value >= 0:
+            return Code(f"{items.atom}[{index.value}]")
+        return Code(f"_at({items.text}, {self.text(index)})")
+
+    def slice(self, node: checked.Slice) -> Code:
+        """Return a slice, with spaces where the formatter puts them."""
+        start, stop = ("" if at is None else self.operand(at) for at in (node.start, node.stop))
+        simple = all(re.fullmatch(r"-?\w*", bound) for bound in (start, stop))
+        inside = f"{start}:{stop}" if simple else f"{start} : {stop}".strip()
+        return Code(f"{self.code(node.list).atom}[{inside}]")
+
+    def content(self, node: checked.Content) -> Code:
+        """Return a tested option or union, with a cast where a type checker cannot narrow it."""
+        subject = node.subject
+        only_case = isinstance(subject.type, UnionType) and len(subject.type.cases) == 1
+        if is_simple(subject) or only_case or isinstance(node.type, OpaqueType):
+            return self.code(subject)
+        return Code(f"cast({types.fixed(node.type, self.names)}, {self.text(subject)})")
+
     # --- maps ---
+
+    def variable(self, node: checked.Read) -> str:
+        """Return the attribute that holds a variable."""
+        return f"self.{self.names.variable(self.role, node.variable.name)}"
+
+    def stored(self, place: str, type_: Type) -> Code:
+        """Return the value at a place in a variable; a whole map is copied."""
+        return Code(frozen(place, type_, self.names) if isinstance(type_, MapType) else place)
+
+    def absent(self, type_: Type) -> str | None:
+        """Return the value of the entries that a map value does not have."""
+        assert isinstance(type_, MapType)
+        return types.fixed_default(type_.value, self.names)
 
     def lookup(self, node: checked.Lookup) -> Code:
         """Return a read of a map's entry; it makes no entry where there is none."""
+        if not isinstance(_root(node), checked.Read):
+            absent = self.absent(node.map.type)
+            rest = "" if absent == "None" else f", {absent}"
+            return Code(f"{self.code(node.map).atom}.get({self.text(node.key)}{rest})")
         keys: list[str] = []
         map_: checked.Expression = node
         while isinstance(map_, checked.Lookup):
             keys.append(self.text(map_.key))
             map_ = map_.map
-        if not isinstance(map_, checked.Read):
-            raise unsupported(
-                "a map can be read only through the variable that holds it", map_.span
-            )
-        return Code(self.read(map_.variable, keys[::-1], self.text(map_)))
+        assert isinstance(map_, checked.Read)
+        return self.stored(self.read(map_.variable, keys[::-1], self.variable(map_)), node.type)
 
     def read(self, variable: checked.Variable, keys: Sequence[str], text: str = "") -> str:
         """Return a variable's value at `keys`; `text` is the variable, by default of `self`."""
@@ -287,7 +400,7 @@ class Expressions:
         *outer, last = keys
         for key in outer:
             text += f".get({key}, {{}})"
-        value = self.entry_default(variable)
+        value = "{}" if len(keys) < types.depth(variable.type) else self.entry_default(variable)
         if value is None:
             return f"{text}[{last}]"
         return f"{text}.get({last})" if value == "None" else f"{text}.get({last}, {value})"
@@ -305,9 +418,7 @@ class Expressions:
         initial = self.initials[self.role.name, variable.name]
         if initial is not None:
             return self.fixed(initial).text
-        if isinstance(types.entry_type(variable.type), SetType):
-            return "frozenset()"
-        return types.default(variable.type, self.names)
+        return types.fixed_default(types.entry_type(variable.type), self.names)
 
     def entry(self, variable: checked.Variable, keys: Sequence[checked.Expression]) -> str:
         """Return the place of an entry, which must be there."""
@@ -393,7 +504,7 @@ class Expressions:
         """Return a test for membership."""
         text = (
             f"{self.fixed(element).above(Strength.COMPARE)} {sign} "
-            f"{self.code(set_).above(Strength.COMPARE)}"
+            f"{self.elements(set_).above(Strength.COMPARE)}"
         )
         return Code(text, Strength.COMPARE)
 
@@ -497,7 +608,7 @@ def is_constant(node: checked.Expression) -> bool:
             return True
         case checked.SomeValue(content=content):
             return is_constant(content)
-        case checked.TupleValue(parts=parts):
+        case checked.TupleValue(parts=parts) | checked.ListValue(elements=parts):
             return all(is_constant(part) for part in parts)
         case checked.Arithmetic(left=left, right=right):
             return is_constant(left) and is_constant(right)
@@ -505,7 +616,26 @@ def is_constant(node: checked.Expression) -> bool:
             return False
 
 
-def unsupported(message: str, span: Span) -> SpecError:
-    """Return the error for what the language allows and generated code can't do."""
-    help_ = "use its entries, `m[k]`"
-    return SpecError((Diagnostic(Mistake.NOT_EXECUTABLE, message, span, help_),))
+def is_simple(node: checked.Expression) -> bool:
+    """Whether an expression is a name or an attribute: cheap to write, and narrowed by a test."""
+    match node:
+        case checked.Local() | checked.Read():
+            return True
+        case checked.FieldOf(subject=subject) | checked.Content(subject=subject):
+            return is_simple(subject)
+        case checked.Element(index=checked.IntValue(value=index)):
+            return index >= 0 and is_simple(node.list)
+        case checked.Element():
+            return node.from_end > 0 and is_simple(node.list)
+        case _:
+            return False
+
+
+def ranges(node: Generator) -> tuple[checked.Range, ...]:
+    """Return the `for` clauses of a generator."""
+    return (node.each,) if isinstance(node, checked.ListOf | checked.MapOf) else node.ranges
+
+
+def _root(node: checked.Expression) -> checked.Expression:
+    """Return the map at which a chain of lookups starts."""
+    return _root(node.map) if isinstance(node, checked.Lookup) else node

@@ -68,6 +68,10 @@ class Frame:
                     self._bind_element(one, unpack=one.binding.number not in whole)
             elif isinstance(node, checked.Best) and node.key is not None:
                 self._bind_element(node.each, unpack=False)
+            elif isinstance(node, checked.ListOf | checked.MapOf):
+                whole = {n.binding.number for n in walk(node) if isinstance(n, checked.Local)}
+                needed = isinstance(node, checked.MapOf) or node.each.binding.number in whole
+                self._bind_element(node.each, unpack=not needed)
 
     def _bind_element(
         self, node: checked.QuantifiedIn | checked.Range, unpack: bool = True

@@ -33,7 +33,8 @@ IGNORED: Final[dict[type, tuple[str, ...]]] = {
     checked.Protocol: (
         *("source", "docs", "integers", "imports"),
         *("facts", "ghosts", "properties", "scenarios", "assumptions"),  # for the proof only
-        *("enums", "opaques", "ordereds", "records", "quorums", "definitions"),  # count where used
+        *("enums", "opaques", "ordereds", "records", "unions"),  # count where used
+        *("quorums", "definitions"),  # likewise
     ),
     # Local names.
     checked.Binding: ("name", "number"),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from accordant.check import checked
-from accordant.check.types import EnumType
+from accordant.check.types import EnumType, ListType, UnionType, components
 from accordant.emit.scopes import Names
 from accordant.emit.simplify import executable
 
@@ -29,6 +29,10 @@ def compares_again(handler: checked.Handler) -> bool:
                     if place in known:
                         return True
                     known.add(place)
+            case checked.Compare(left=left) | checked.Member(element=left) if any(
+                isinstance(part, UnionType | ListType) for part in components(left.type)
+            ):
+                return True  # the case, or the length of a literal, is often known
             case checked.Become():
                 known.add("state")
             case checked.Assign(variable=variable, keys=()):
@@ -70,4 +74,4 @@ def unconventional(protocol: checked.Protocol, names: Names) -> bool:
     )
 
 
-_CLASSES = {"type", "signature", "role", "states", "timer"}
+_CLASSES = {"type", "case", "signature", "role", "states", "timer"}

@@ -12,14 +12,16 @@ from accordant.check.types import (
     EnumType,
     IntType,
     OpaqueType,
+    OptionType,
     OrderedType,
     RecordType,
     RoleType,
     TupleType,
     Type,
+    UnionType,
 )
 from accordant.diagnostics import Span
-from accordant.emit import types
+from accordant.emit import lists, types, values
 from accordant.emit.assumptions import assumptions
 from accordant.emit.claims import assuming, claims
 from accordant.emit.constants import broken_assumptions
@@ -36,7 +38,7 @@ from accordant.emit.roles import RoleWriter
 from accordant.emit.routines import functions
 from accordant.emit.scopes import build_names
 from accordant.emit.sets import HELPER as SETS_HELPER
-from accordant.emit.sets import ORDER_HELPER
+from accordant.emit.sets import order_helper
 from accordant.emit.text import cleaned, comment, comments, declared_at, docstring, has_doc, literal
 from accordant.emit.type_table import type_table
 from accordant.emit.wrap import wrap
@@ -47,6 +49,8 @@ _IMPORTS = {
     "dataclasses": ("dataclass",),
     "typing": ("ClassVar", "Final", "NamedTuple", "Never", "TypeAlias", "cast"),
 }
+_PRIVATE_IMPORTS = {"collections.abc": "Callable", "typing": "TypeVar"}
+"""Imported with a leading underscore, so that a spec may use these names."""
 
 _WORD = re.compile(r'''"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#.*|(\w+)''')
 """A word of a module; strings and comments are found as well, without one."""
@@ -56,8 +60,7 @@ def emit(protocol: checked.Protocol, *, spec_path: str, proved: bool) -> str:
     """Return the Python module for a protocol.
 
     `spec_path` is the path of the spec relative to the module's directory, with `/`; it and
-    `proved` are stated in the header. Raises `SpecError` for a whole map used as a value, which
-    generated code can't do.
+    `proved` are stated in the header.
     """
     return ModuleWriter(protocol, spec_path, proved).write()
 
@@ -89,18 +92,26 @@ class ModuleWriter:
             writer = RoleWriter(self.protocol, role, self.names, self.place)
             body += ["", "", *writer.write()]
         body += broken_assumptions(self.protocol, self.names, self.place)
-        used = set(_WORD.findall("\n".join(body)))
-        for name, helper in (("_DurableSets", SETS_HELPER), ("_check_opaque", OPAQUE_HELPER)):
-            if name in used:
-                if self.protocol.integers:
-                    helper = helper.replace("key=repr", "key=_order")
-                body += ["", "", *helper.splitlines()]
-        if self.protocol.integers and "_order" in _WORD.findall("\n".join(body)):
-            body += ["", "", *ORDER_HELPER.splitlines()]
+        body += self.helpers(set(_WORD.findall("\n".join(body))))
         body += ["", "", *self.tables()]
         text = "\n".join(body) + "\n"
-        head = [*self.header(), "", *self.pragmas(), *_imports(text), ""]
+        head = [*self.header(), "", *self.pragmas(text), *_imports(text), ""]
         return "\n".join(head) + "\n" + text
+
+    def helpers(self, used: set[str]) -> list[str]:
+        """Return the helpers among the `used` words, and those that they use."""
+        helpers = {"_DurableSets": SETS_HELPER, "_check_opaque": OPAQUE_HELPER}
+        helpers |= lists.HELPERS | values.HELPERS
+        if order := order_helper(self.protocol):
+            helpers = {name: h.replace("key=repr", "key=_order") for name, h in helpers.items()}
+            helpers["_order"] = order
+        lines: list[str] = []
+        for name, helper in helpers.items():
+            if name in used:
+                lines += ["", "", *helper.splitlines()]
+                used = used.union(_WORD.findall(helper))
+        variables = [f'{name} = _TypeVar("{name}")' for name in ("_K", "_V") if name in used]
+        return ["", "", *variables, *lines] if variables else lines
 
     def header(self) -> list[str]:
         """Return the module's docstring."""
@@ -117,7 +128,7 @@ class ModuleWriter:
             )
         return docstring(f"{title}\n\n{origin}")
 
-    def pragmas(self) -> list[str]:
+    def pragmas(self, text: str) -> list[str]:
         """Return what the linters are told, where a spec is allowed more than they are."""
         lines: list[str] = []
         if any(compares_again(h) for role in self.protocol.roles for h in role.handlers):
@@ -126,6 +137,8 @@ class ModuleWriter:
         if unconventional(self.protocol, self.names):
             lines.append("# Names are as the spec has them.")
             lines.append("# ruff: noqa: E741, N801, N802, N803, N806, N815")
+        if "_defined(lambda" in text:
+            lines += ["# Each lambda is called at once.", "# ruff: noqa: B023"]
         return [*lines, ""] if lines else []
 
     def constants(self) -> list[str]:
@@ -173,7 +186,21 @@ class ModuleWriter:
                 lines += ["", "", *self.enum(class_, key, members, doc, role.states)]
         for record in self.protocol.records:
             doc = self.docs.get(record.name) or f"The record {record.name}."
-            lines += self.dataclass(self.names.type(record), record.span, doc, record.fields)
+            lines += self.dataclass(
+                self.names.type(record), record.span, doc, record.fields, inner=True
+            )
+        for case, class_ in self.names.cases.items():
+            unions = " and ".join(u.name for u in self.protocol.unions if case in u.cases)
+            doc = f"The case {case.name} of {unions}."
+            lines += self.dataclass(class_, case.span, doc, case.fields, inner=True)
+        for index, union in enumerate(self.protocol.unions):
+            cases = " | ".join(map(self.names.type, union.cases))
+            lines += [
+                "",
+                *([] if index else [""]),
+                *self.above(union.span, self.docs.get(union.name)),
+            ]
+            lines += wrap(f"{self.names.type(union)}: TypeAlias = {cases}", 0)
         return ["", "", "# --- types ---", *lines] if lines else []
 
     def identities(self) -> list[str]:
@@ -220,9 +247,14 @@ class ModuleWriter:
         return lines
 
     def dataclass(
-        self, class_: str, span: Span, doc: str, fields: Sequence[tuple[str, Type]]
+        self,
+        class_: str,
+        span: Span,
+        doc: str,
+        fields: Sequence[tuple[str, Type]],
+        inner: bool = False,
     ) -> list[str]:
-        """Return a class of immutable values."""
+        """Return a class of immutable values; `inner` ones occur inside other values."""
         lines = ["", "", *self.above(span), "@dataclass(frozen=True, slots=True)"]
         lines += [f"class {class_}:", *docstring(doc, "    ")]
         if fields:
@@ -230,6 +262,11 @@ class ModuleWriter:
         for name, type_ in fields:
             annotation = types.fixed(type_, self.names)
             lines += wrap(f"{self.names.field(class_, name)}: {annotation}", 4)
+        named = ((self.names.field(class_, name), type_) for name, type_ in fields)
+        if conversions := values.conversions(named, self.names, inner):
+            lines += ["", "    def __post_init__(self) -> None:"]
+            lines += docstring("Make collections immutable, so that nothing aliases them.", " " * 8)
+            lines += [line for statement in conversions for line in wrap(statement, 8)]
         return lines
 
     # --- messages and the like ---
@@ -307,7 +344,12 @@ class ModuleWriter:
             where = f"the answer to {question.name}"
             check_opaques(checks, self.names, question.result, "answer", where)
             lines += rendered(checks, 4)
-            checked_already = isinstance(question.result, TupleType)
+            content = (
+                question.result.content
+                if isinstance(question.result, OptionType)
+                else question.result
+            )
+            checked_already = isinstance(content, TupleType)
             value = f"cast({result}, answer)" if checked_already else "answer"
             lines += wrap(f"return {value}", 4)
         return lines
@@ -321,8 +363,10 @@ class ModuleWriter:
                 return "(isinstance(answer, int) and not isinstance(answer, bool))"
             case OrderedType(counts=True):
                 return "(isinstance(answer, int) and answer >= 0)"
-            case EnumType() | OrderedType() | RecordType():
+            case EnumType() | OrderedType() | RecordType() | UnionType():
                 return f"isinstance(answer, {self.names.type(type_)})"
+            case OptionType(content=content):
+                return f"(answer is None or {self.answer_test(content)})"
             case OpaqueType():
                 return "isinstance(answer, Hashable)"
             case RoleType():
@@ -438,3 +482,5 @@ def _imports(text: str) -> Iterator[str]:
         imported = [name for name in candidates if name in used]
         if imported:
             yield f"from {module} import {', '.join(imported)}"
+        if (name := _PRIVATE_IMPORTS.get(module)) and f"_{name}" in used:
+            yield f"from {module} import {name} as _{name}"

@@ -7,6 +7,7 @@ annotation `Hashable` admits None and NaN, so a type checker cannot enforce that
 from __future__ import annotations
 
 from accordant.check.types import (
+    ListType,
     MapType,
     OpaqueType,
     OptionType,
@@ -14,6 +15,7 @@ from accordant.check.types import (
     SetType,
     TupleType,
     Type,
+    UnionType,
 )
 from accordant.emit.frame import Lines
 from accordant.emit.scopes import Names
@@ -57,7 +59,7 @@ def check_opaques(lines: Lines, names: Names, type_: Type, value: str, where: st
             lines.add(f"_check_opaque({value}, {literal(where)})")
         case OptionType(content=content):
             block(f"if {value} is not None:", (content, value))
-        case SetType(element=element):
+        case SetType(element=element) | ListType(element=element):
             block(f"for {item} in {value}:", (element, item))
         case MapType(key=key, value=entry):
             block(f"for {item} in {value}.items():", (key, f"{item}[0]"), (entry, f"{item}[1]"))
@@ -68,5 +70,8 @@ def check_opaques(lines: Lines, names: Names, type_: Type, value: str, where: st
             for name, part in fields:
                 field = names.field(names.type(type_), name)
                 check_opaques(lines, names, part, f"{value}.{field}", where)
+        case UnionType(cases=cases):
+            for case in cases:
+                block(f"if isinstance({value}, {names.type(case)}):", (case, value))
         case _:
             pass

@@ -9,11 +9,13 @@ from accordant.emit.effects import durability
 from accordant.emit.expressions import Expressions
 from accordant.emit.frame import Lines
 from accordant.emit.handlers import HandlerWriter, rendered
+from accordant.emit.lists import holds_lists
 from accordant.emit.opaque import check_opaques
 from accordant.emit.routines import methods
 from accordant.emit.scopes import Names
 from accordant.emit.sets import holds_sets
 from accordant.emit.text import comment, comments, docstring, literal, source_line
+from accordant.emit.values import accepted_constant
 from accordant.emit.wrap import wrap
 
 
@@ -33,6 +35,8 @@ class RoleWriter:
         self.variables = [v for v in role.variables if v.kind != "ghost"]
         kept = durability(protocol, role)
         self.sets = [v for v in self.variables if kept.keeps(v) and holds_sets(v)]
+        self.lists = [v for v in self.variables if kept.keeps(v) and holds_lists(v)]
+        self._entries: dict[str, Type] = {}
         self.handlers = HandlerWriter(protocol, role, names, place)
 
     def write(self) -> list[str]:
@@ -75,6 +79,7 @@ class RoleWriter:
         """Return the slots."""
         attributes = ["id", "cluster", *(attribute for _, attribute in self.attributes())]
         attributes += ["_sets"] if self.sets else []
+        attributes += ["_lists"] if self.lists else []
         return wrap(f"__slots__ = ({', '.join(literal(a) for a in attributes)})", 4)
 
     def constructor(self) -> list[str]:
@@ -101,6 +106,8 @@ class RoleWriter:
                     body.add(line.strip())
             name = self.names.variable(self.role.type, variable.name)
             if variable.kind == "const":
+                if (value := accepted_constant(name, variable.type, self.names)) != name:
+                    body.add(f"{name} = {value}")
                 check_opaques(body, self.names, variable.type, name, variable.name)
                 body.add(f"self.{name} = {name}")
                 continue
@@ -120,11 +127,16 @@ class RoleWriter:
     def restore(self, body: Lines) -> None:
         """Take over what was durable, in the order in which it was written."""
         keyword = "if"
-        if self.sets:
-            default = self.handlers.expressions().fixed_default
-            initial = ", ".join(f"{literal(v.name)}: {default(v)}" for v in self.sets)
-            body.add(f"self._sets = _DurableSets({{{initial}}})")
-        body.add(f"for write in {'self._sets.restore(durable)' if self.sets else 'durable'}:")
+        writes, default = "durable", self.handlers.expressions().fixed_default
+        for variables, attribute, class_ in (
+            (self.sets, "self._sets", "_DurableSets"),
+            (self.lists, "self._lists", "_DurableLists"),
+        ):
+            if variables:
+                initial = ", ".join(f"{literal(v.name)}: {default(v)}" for v in variables)
+                body.add(f"{attribute} = {class_}({{{initial}}})")
+                writes = f"{attribute}.restore({writes})"
+        body.add(f"for write in {writes}:")
         body.depth += 1
         kept = durability(self.protocol, self.role)
         durable = [v for v in self.variables if kept.keeps(v)]
@@ -161,6 +173,8 @@ class RoleWriter:
             type_ = type_.value
             if isinstance(type_, MapType):
                 entries = f"entries_{index}" if index > 1 else "entries"
+                if self._entries.setdefault(entries, type_) != type_:  # a name has one type
+                    entries = f"_{entries}_of_{self.names.variable(self.role.type, variable.name)}"
                 body.add(f"{entries} = {place}.setdefault({key}, {{}})")
                 place = entries
             else:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import dataclasses
 from dataclasses import dataclass
 
 from accordant.check import checked
 from accordant.check.suggestions import snake_case
-from accordant.check.types import EnumType, OrderedType, RoleType, Type
+from accordant.check.types import EnumType, ListType, OrderedType, RecordType, RoleType, Type
 from accordant.emit import names
 from accordant.emit.names import Scope
 from accordant.emit.simplify import called, executable
@@ -19,7 +20,7 @@ class Names:
     `module` holds the classes and constants; `identities` the alias for the identities of a role's
     nodes, by the role's name; `cluster` the fields of `Cluster`; `members` the
     members of each enum; `fields` the fields of each message, record and so on, by its class;
-    `nodes` the attributes and methods of each role class.
+    `nodes` the attributes and methods of each role class; `cases` the classes of unions' cases.
     """
 
     module: Scope
@@ -28,6 +29,7 @@ class Names:
     members: dict[str, Scope]
     fields: dict[str, Scope]
     nodes: dict[str, Scope]
+    cases: dict[RecordType, str] = dataclasses.field(default_factory=dict)
 
     @property
     def globals(self) -> frozenset[str]:
@@ -35,7 +37,9 @@ class Names:
         return _globals(self.module)
 
     def type(self, type_: Type) -> str:
-        """Return the class or alias of a declared type."""
+        """Return the class or alias of a declared type, or the class of a union's case."""
+        if self.cases and isinstance(type_, RecordType) and type_ in self.cases:
+            return self.cases[type_]
         return self.module["type", str(type_)]
 
     def zero(self, type_: OrderedType) -> str:
@@ -114,6 +118,9 @@ def build_names(protocol: checked.Protocol) -> Names:
     module = Scope(names.BUILTINS, names.IMPORTED, names.PRELUDE, names.NODE, names.FRAME, methods)
     if _computes_sums(protocol):  # other modules keep `sum` as a name of their own
         module.give(("builtin", "sum"), "sum")
+    code = checked.walk((protocol.roles, protocol.assumptions))
+    if any(isinstance(node, ListType | checked.Interval) for node in code):
+        module.give(("builtin", "range"), "range")
     members: dict[str, Scope] = {}
     _name_types(protocol, module, members)
     signatures: tuple[checked.Message | checked.Request | checked.Output, ...]
@@ -129,6 +136,11 @@ def build_names(protocol: checked.Protocol) -> Names:
         _name_parts(role, module, members)
     for question in protocol.questions:
         module.give(("answer", question.name), f"answer_to_{snake_case(question.name)}")
+    cases = {
+        case: module.give(("case", case), case.name, f"{union.name}{case.name}")
+        for union in protocol.unions
+        for case in union.cases
+    }
     identities = _identities(protocol, module)
     routines = {role.type.name: called(role) for role in protocol.roles}
     for function in (f for functions, _ in routines.values() for f in functions if f.role is None):
@@ -142,6 +154,8 @@ def build_names(protocol: checked.Protocol) -> Names:
         module["type", record.name]: _fields(module, tuple(name for name, _ in record.fields))
         for record in protocol.records
     }
+    for case, class_ in cases.items():
+        fields[class_] = _fields(module, tuple(name for name, _ in case.fields))
     for name, declared_fields in (
         *((signature.name, signature.fields) for signature in signatures),
         *((question.name, question.fields) for question in protocol.questions),
@@ -159,7 +173,7 @@ def build_names(protocol: checked.Protocol) -> Names:
         for name in (*(f.name for f in functions if f.role), *(p.name for p in procedures)):
             hides = names.identifier(name) in _globals(module)  # in the class's annotations
             nodes[owner].give(("routine", name), f"{name}_" if hides else name)
-    return Names(module, identities, cluster, members, fields, nodes)
+    return Names(module, identities, cluster, members, fields, nodes, cases)
 
 
 def _computes_sums(protocol: checked.Protocol) -> bool:
@@ -190,6 +204,8 @@ def _name_types(protocol: checked.Protocol, module: Scope, members: dict[str, Sc
         members[enum.name] = _members(enum.members)
     for record in protocol.records:
         module.give(("type", record.name), record.name)
+    for union in protocol.unions:
+        module.give(("type", union.name), union.name)
 
 
 def _members(spec_names: tuple[str, ...]) -> Scope:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from accordant.check import checked
-from accordant.check.types import SetType, Type, has_integer
+from accordant.check.types import SetType, Type, has_collection, has_integer
 from accordant.emit import types
 
 HELPER = '''\
@@ -80,6 +80,33 @@ def _order(value: object) -> tuple[int, object]:
 '''
 
 
+NESTED_ORDER_HELPER = '''\
+def _order(value: object) -> tuple[int, object]:
+    """Return a sort key that depends on the value alone; `repr` of a set or map does not."""
+    if isinstance(value, int):
+        return 0, value
+    if isinstance(value, tuple):
+        return 1, tuple(_order(part) for part in value)
+    fields = getattr(value, "__dataclass_fields__", None)
+    if fields is not None:
+        return 2, (type(value).__name__, *(_order(getattr(value, name)) for name in fields))
+    if isinstance(value, frozenset):
+        return 4, sorted(_order(part) for part in value)
+    if isinstance(value, dict):
+        return 5, sorted(_order(entry) for entry in value.items())
+    return 3, repr(value)
+'''
+
+
+def order_helper(protocol: checked.Protocol) -> str | None:
+    """Return the `_order` that the elements of a protocol's sets and keys need, if any."""
+    sets = {node for node in checked.walk(protocol.roles) if isinstance(node, SetType)}
+    if protocol.unions or any(has_collection(set_.element) for set_ in sets):
+        return NESTED_ORDER_HELPER
+    return ORDER_HELPER if protocol.integers else None
+
+
 def in_order(values: str, element: Type) -> str:
     """Return code that lists `values` in an order that does not depend on hashes."""
-    return f"sorted({values}, key={'_order' if has_integer(element) else 'repr'})"
+    key = "_order" if has_integer(element) or has_collection(element) else "repr"
+    return f"sorted({values}, key={key})"

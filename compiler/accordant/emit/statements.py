@@ -9,18 +9,29 @@ from __future__ import annotations
 from typing import assert_never
 
 from accordant.check import checked
-from accordant.check.types import MapType, OptionType, OrderedType, SetType, element_type
+from accordant.check.types import (
+    ListType,
+    MapType,
+    OptionType,
+    OrderedType,
+    SetType,
+    Type,
+    UnionType,
+    components,
+)
 from accordant.check.walk import all_statements, bindings
 from accordant.emit import types
-from accordant.emit.conditions import Conditions, is_simple
+from accordant.emit.conditions import Conditions
 from accordant.emit.effects import Durability, Place, fits_literal, is_effect
-from accordant.emit.expressions import Code, Expressions, unsupported
+from accordant.emit.expressions import Code, Expressions, is_simple
 from accordant.emit.frame import Lines
+from accordant.emit.lists import holds_lists
 from accordant.emit.names import Scope
 from accordant.emit.sets import holds_sets, in_order
 from accordant.emit.simplify import Statements, asks, conjuncts, expressions_in, locals_in, walk
 from accordant.emit.strength import Strength
 from accordant.emit.text import literal
+from accordant.emit.values import thawed
 
 
 class Body(Conditions):
@@ -242,6 +253,12 @@ class Body(Conditions):
     def statement(self, statement: checked.Statement) -> None:
         """Write one statement."""
         match statement:
+            case checked.Assign() if isinstance(statement.value.type, MapType) and (
+                statement.operator == "set"
+            ):
+                self.assign_map(statement)
+            case checked.Assign() if holds_lists(statement.variable):
+                self.assign_list(statement)
             case checked.Assign():
                 if self.durability.writes_many(statement):
                     self.note_elements(statement)
@@ -303,7 +320,7 @@ class Body(Conditions):
         place = f"writes, {literal(variable.name)}, {self.keys(statement.keys)}"
         value = expressions.code(statement.value)
         if statement.operator in ("add", "remove"):
-            value = Code(f"{{{value.text}}}")
+            value = Code(f"{{{expressions.fixed(statement.value).text}}}")
         if statement.operator == "set":
             self.note_replacement(place, old, value.atom)
         elif statement.operator in ("add", "union"):
@@ -319,11 +336,72 @@ class Body(Conditions):
             self.lines.add(f"self._sets.removed({place}, {old} - {new})")
             self.lines.add(f"self._sets.added({place}, {new} - {old})")
 
-    def assign(self, statement: checked.Assign) -> None:
-        """Write an assignment."""
+    def assign_list(self, statement: checked.Assign) -> None:
+        """Write an assignment to a list, and note the changed positions of a durable one."""
+        variable, value, expressions = statement.variable, statement.value, self.expressions
+        old = expressions.read(variable, [expressions.text(key) for key in statement.keys])
+        place = f"writes, {literal(variable.name)}, {self.keys(statement.keys)}"
+        durable = self.durability.keeps(variable)
+        if isinstance(value, checked.Concat) and expressions.text(value.left) == old:
+            more = expressions.text(value.right)
+            if durable:
+                self.lines.add(f"self._lists.appended({place}, {old}, {more})")
+            if statement.keys:
+                self.assign(statement)
+            else:
+                self.lines.add(f"{old} += {more}")
+        elif not durable:
+            self.assign(statement)
+        else:
+            new = f"self._lists.replaced({place}, {old}, {expressions.text(value)})"
+            if self.is_initial(statement):
+                self.lines.add(new)
+            self.assign(statement, new)
+
+    def assign_map(self, statement: checked.Assign) -> None:
+        """Write an assignment of a whole map, and note the changed entries of a durable one."""
+        value = statement.value
+        empty = isinstance(value, checked.EmptyMap)
+        new = "{}" if empty else self.expressions.code(value).atom
+        if self.durability.keeps(statement.variable):
+            if not empty and not new.isidentifier():
+                name = self.temporary(f"new_{statement.variable.name}")
+                self.lines.add(f"{name} = {new}")
+                new = name
+            keys = [self.expressions.text(key) for key in statement.keys]
+            self.note_entries(statement.variable, keys, new)
+        self.assign(statement, new if empty else thawed(new, value.type))
+
+    def note_entries(self, variable: checked.Variable, keys: list[str], new: str) -> None:
+        """Note the entries in which the durable map at `keys` differs from `new`."""
+        default = str(self.expressions.fixed_default(variable))
+        typed = f"cast({types.fixed(types.entry_type(variable.type), self.names)}, {default})"
+        in_parts = holds_sets(variable) or holds_lists(variable)
+        at, after = self.temporary("keys"), self.temporary("after")
+        before = self.temporary("before") if in_parts else "_"
+        arguments = (
+            f"({', '.join(keys)}{',' if len(keys) == 1 else ''})",
+            self.expressions.read(variable, keys),
+            new,
+            str(types.depth(variable.type) - len(keys)),
+            typed if in_parts else default,
+        )
+        self.lines.add(f"for {at}, {before}, {after} in _changes({', '.join(arguments)}):")
+        self.lines.depth += 1
+        place = f"writes, {literal(variable.name)}, {at}"
+        if holds_sets(variable):
+            self.note_replacement(place, before, after)
+        elif holds_lists(variable):
+            self.lines.add(f"self._lists.replaced({place}, {before}, {after})")
+        else:
+            initial = f"{after} {'is' if default == 'None' else '=='} {default}"
+            plain = {"False": f"not {after}", "True": after}
+            self.lines.add(f"note({place}, {after}, {plain.get(default, initial)})")
+        self.lines.depth -= 1
+
+    def assign(self, statement: checked.Assign, new: str | None = None) -> None:
+        """Write an assignment; `new` is code for the value, if it is not simply the statement's."""
         variable, value = statement.variable, statement.value
-        if isinstance(value.type, MapType):
-            raise unsupported("a whole map can't be assigned", statement.span)
         *outer, last = (None, *statement.keys)
         place = f"self.{self.names.variable(self.expressions.role, variable.name)}"
         for key in outer:
@@ -338,7 +416,7 @@ class Body(Conditions):
                 self.lines.add(f"{place} {step.operator}= {self.expressions.text(step.right)}")
             else:
                 target = place if key_text is None else f"{place}[{key_text}]"
-                self.lines.add(f"{target} = {self.new_value(value)}")
+                self.lines.add(f"{target} = {new or self.new_value(value)}")
             return
         if key_text is not None:
             default = self.expressions.entry_default(variable)
@@ -349,7 +427,9 @@ class Body(Conditions):
             "union": "update",
             "difference": "difference_update",
         }[statement.operator]
-        self.lines.add(f"{place}.{method}({self.expressions.text(value)})")
+        one = statement.operator in ("add", "remove")
+        argument = self.expressions.fixed(value) if one else self.expressions.elements(value)
+        self.lines.add(f"{place}.{method}({argument.text})")
 
     def clear(self, statement: checked.Clear) -> None:
         """Write a loop over the keys of the entries to clear, which takes these out of the map.
@@ -373,14 +453,21 @@ class Body(Conditions):
             keys = place
         self.lines.add(f"for {key} in {in_order(keys, variable.type.key) if durable else keys}:")
         self.lines.depth += 1
-        if durable and holds_sets(variable):
+        nested = types.depth(variable.type) > 1
+        if durable and nested:
+            self.note_entries(variable, [key], "{}")
+        elif durable and holds_lists(variable):
+            old, new = f"{place}[{key}]", self.expressions.fixed_default(variable)
+            where = f"writes, {literal(variable.name)}, ({key},)"
+            self.lines.add(f"self._lists.replaced({where}, {old}, {new})")
+        elif durable and holds_sets(variable):
             self.note_replacement(
                 f"writes, {literal(variable.name)}, ({key},)",
                 f"{place}[{key}]",
                 str(self.expressions.fixed_default(variable)),
             )
         self.lines.add(f"del {place}[{key}]")
-        if durable and not holds_sets(variable):
+        if durable and not (nested or holds_sets(variable) or holds_lists(variable)):
             self.lines.add(f"note(writes, {self.initial_arguments(variable, f'({key},)')})")
         self.lines.depth -= 1
 
@@ -392,7 +479,7 @@ class Body(Conditions):
         return (
             isinstance(statement, checked.Assign)
             and statement.operator == "set"
-            and len(statement.keys) == 1
+            and len(statement.keys) == types.depth(statement.variable.type) == 1
             and self.new_value(statement.value)
             == self.expressions.entry_default(statement.variable)
         )
@@ -406,22 +493,21 @@ class Body(Conditions):
     def let(self, statement: checked.Let) -> None:
         """Write a `let`; a set that is changed later is kept as it is now."""
         pattern, value = statement.pattern, statement.value
-        if isinstance(value.type, MapType):
-            raise unsupported("a whole map can't be given a name", statement.span)
         self.ask_first(value)
         match pattern:
             case checked.BindPattern(binding=binding):
                 if not self.is_used(pattern):
                     return
                 text = self.expressions.fixed(value).text
-                if text in ("None", "frozenset()"):
+                if text in ("None", "frozenset()") or _needs_annotation(value):
                     name = self.bind(binding, binding.number)
                     self.lines.add(f"{name}: {types.fixed(value.type, self.names)} = {text}")
                 else:
                     optional = isinstance(value.type, OptionType) and isinstance(
                         value, checked.SomeValue
                     )
-                    form: object = binding.number if optional else "plain"
+                    own = optional or _varies(value.type)
+                    form: object = binding.number if own else "plain"
                     self.lines.add(f"{self.bind(binding, form)} = {text}")
             case _:
                 self.unpack_value(pattern, value)
@@ -443,16 +529,12 @@ class Body(Conditions):
         target = self.target(pattern)
         name = target if target is not None else self.temporary("item")
         self.ask_first(statement.domain)
-        self.lines.add(f"for {name} in {self.in_order(statement.domain)}:")
+        self.lines.add(f"for {name} in {self.expressions.in_order(statement.domain)}:")
         if target is None:
             self.lines.depth += 1
             self.unpack(pattern, name)
             self.lines.depth -= 1
         self.block(statement.body)
-
-    def in_order(self, domain: checked.Expression) -> str:
-        """Return the elements of a set as a list, in an order that is always the same."""
-        return in_order(self.expressions.text(domain), element_type(domain.type))
 
     # --- choices ---
 
@@ -465,7 +547,7 @@ class Body(Conditions):
         if statement.parts is not None:
             self.refer(statement.parts, name)  # in the condition
         choices = self.temporary("choices")
-        domain = self.in_order(statement.domain)
+        domain = self.expressions.in_order(statement.domain)
         if statement.condition is not None:
             condition = self.expressions.operand(statement.condition)
             domain = f"[{name} for {name} in {domain} if {condition}]"
@@ -531,6 +613,17 @@ class Body(Conditions):
             self.lines.add("else:")
             self.block(statement.otherwise)
         self.lines.depth = depth
+
+
+def _varies(type_: Type) -> bool:
+    """Whether a type checker may infer a narrower type than `type_` for one of its values."""
+    return any(isinstance(part, ListType | MapType | UnionType) for part in components(type_))
+
+
+def _needs_annotation(value: checked.Expression) -> bool:
+    """Whether a value is made of literals that do not tell a type checker its type."""
+    literals = checked.ListValue | checked.EmptyMap | checked.UnionValue | checked.MapOf
+    return _varies(value.type) and any(isinstance(part, literals) for part in walk(value))
 
 
 def _increment(variable: checked.Variable, value: checked.Expression) -> checked.Arithmetic | None:

@@ -40,6 +40,10 @@ def _entries(protocol: checked.Protocol, names: Names) -> Iterator[tuple[str, st
     yield from ((names.type(enum), _form("enum")) for enum in protocol.enums)
     yield from ((names.states(role.type), _form("enum")) for role in protocol.roles if role.states)
     yield from ((names.type(r), entry("record", names.type(r), r.fields)) for r in protocol.records)
+    for union in protocol.unions:
+        cases = _dict((case.name, literal(names.type(case))) for case in union.cases)
+        yield names.type(union), _form("union", cases)
+    yield from ((class_, entry("case", class_, c.fields)) for c, class_ in names.cases.items())
     for kind, class_, fields in (
         *(("message", names.signature(m), m.fields) for m in protocol.messages),
         *(("request", names.signature(r), r.fields) for r in protocol.requests),
@@ -78,7 +82,7 @@ def _type(type_: t.Type, names: Names) -> str:
             return literal(str(type_))
         case t.RoleType():
             return literal(names.identity(type_))
-        case t.EnumType() | t.OpaqueType() | t.OrderedType() | t.RecordType():
+        case t.EnumType() | t.OpaqueType() | t.OrderedType() | t.RecordType() | t.UnionType():
             return literal(names.type(type_))
         case t.QuorumType(of=member):
             return _form("set", _type(member, names))
@@ -86,6 +90,8 @@ def _type(type_: t.Type, names: Names) -> str:
             return _form("option", _type(content, names))
         case t.SetType(element=element):
             return _form("set", _type(element, names))
+        case t.ListType(element=element):
+            return _form("list", _type(element, names))
         case t.MapType(key=key, value=value):
             return _form("map", _type(key, names), _type(value, names))
         case t.TupleType(parts=parts):

@@ -1,9 +1,9 @@
 """Types and default values in Python.
 
 A value is *stored* where a node keeps it and changes it in place: then a set is a `set` and a
-map a `dict`. Anywhere else it is *fixed*: a set is a `frozenset`. Contents of options, parts of
-tuples and records, fields of messages and what is persisted are always fixed, so nothing that
-has left a node can change under the hands of whoever got it.
+map a `dict`. Anywhere else it is *fixed*: a set is a `frozenset` and a map a `_FrozenMap`. A list
+is always a `tuple`. Whatever is inside another value or a message, or is persisted, is fixed, so
+nothing that has left a node can change afterwards.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from accordant.check.types import (
     BoolType,
     EnumType,
     IntType,
+    ListType,
     MapType,
     OpaqueType,
     OptionType,
@@ -24,6 +25,7 @@ from accordant.check.types import (
     SetType,
     TupleType,
     Type,
+    UnionType,
 )
 from accordant.emit.scopes import Names
 
@@ -37,7 +39,7 @@ def fixed(type_: Type, names: Names) -> str:
             return "int"
         case RoleType():
             return names.identity(type_)
-        case EnumType() | OpaqueType() | OrderedType() | RecordType():
+        case EnumType() | OpaqueType() | OrderedType() | RecordType() | UnionType():
             return names.type(type_)
         case QuorumType():
             return "frozenset[NodeId]"
@@ -45,6 +47,8 @@ def fixed(type_: Type, names: Names) -> str:
             return f"{fixed(content, names)} | None"
         case SetType(element=element):
             return f"frozenset[{fixed(element, names)}]"
+        case ListType(element=element):
+            return f"tuple[{fixed(element, names)}, ...]"
         case MapType(key=key, value=value):
             return f"Mapping[{fixed(key, names)}, {fixed(value, names)}]"
         case TupleType(parts=parts):
@@ -80,21 +84,26 @@ def default(type_: Type, names: Names) -> str | None:
             return "None"
         case SetType():
             return "set()"
+        case ListType():
+            return "()"
         case MapType(value=value):
             return default(value, names)
         case TupleType(parts=parts):
-            values = [_fixed_default(part, names) for part in parts]
+            values = [fixed_default(part, names) for part in parts]
             return _all(values, "(", ")")
         case RecordType(fields=fields):
-            values = [_fixed_default(field_type, names) for _, field_type in fields]
+            values = [fixed_default(field_type, names) for _, field_type in fields]
             return _all(values, f"{names.type(type_)}(", ")")
-        case EnumType() | RoleType() | OpaqueType() | QuorumType():
+        case EnumType() | RoleType() | OpaqueType() | QuorumType() | UnionType():
             return None
         case _:
             assert_never(type_)
 
 
-def _fixed_default(type_: Type, names: Names) -> str | None:
+def fixed_default(type_: Type, names: Names) -> str | None:
+    """Return the default as an immutable value; of a map, the empty map."""
+    if isinstance(type_, MapType):
+        return "_FrozenMap()"
     return "frozenset()" if isinstance(type_, SetType) else default(type_, names)
 
 
@@ -106,3 +115,8 @@ def _all(values: list[str | None], left: str, right: str) -> str | None:
 def entry_type(type_: Type) -> Type:
     """Return the type of the entries of a map, of maps of maps the innermost."""
     return entry_type(type_.value) if isinstance(type_, MapType) else type_
+
+
+def depth(type_: Type) -> int:
+    """Return how many keys lead to the innermost entries of a map; 0 for any other type."""
+    return 1 + depth(type_.value) if isinstance(type_, MapType) else 0

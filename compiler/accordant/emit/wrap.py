@@ -11,6 +11,7 @@ Building does not run the formatter; a test holds the two against each other.
 from __future__ import annotations
 
 import ast
+import re
 from dataclasses import dataclass
 
 from accordant.emit.document import (
@@ -199,6 +200,7 @@ class _Statement:
                     | ast.Dict()
                     | ast.ListComp()
                     | ast.SetComp()
+                    | ast.DictComp()
                 ):
                     bracketed = True
                     leaves.append(current)
@@ -222,7 +224,7 @@ class _Statement:
                 return bool(arguments or keywords)
             case ast.Tuple(elts=elements) | ast.List(elts=elements) | ast.Set(elts=elements):
                 return bool(elements)
-            case ast.ListComp() | ast.SetComp():
+            case ast.ListComp() | ast.SetComp() | ast.DictComp():
                 return True
             case _:
                 return self.parenthesized(node)
@@ -260,7 +262,7 @@ class _Statement:
             case ast.Attribute(value=value, attr=attribute):
                 return concat(self.operand(value, level), f".{attribute}")
             case ast.Subscript(value=value, slice=index):
-                return concat(self.expression(value, level), self.index(index, level))
+                return concat(self.operand(value, level), self.index(index, level))
             case ast.IfExp(test=test, body=then, orelse=otherwise):
                 parts = (self.operand(then, level), level.line(), "if ", self.operand(test, level))
                 return level.group(
@@ -268,6 +270,15 @@ class _Statement:
                 )
             case ast.SetComp(elt=element, generators=generators):
                 return _brackets("{", Group(self.comprehension(element, *generators)), "}", level)
+            case ast.DictComp(key=key, value=value, generators=generators):
+                entry = concat(self.expression(key, _INSIDE), ": ", self.expression(value, _INSIDE))
+                return _brackets("{", Group(self.comprehension(entry, *generators)), "}", level)
+            case ast.Slice(lower=lower, upper=upper) if re.search(" :|: ", self.flat(node)):
+                start = "" if lower is None else concat(self.expression(lower, _INSIDE), LINE)
+                stop = "" if upper is None else concat(" ", self.expression(upper, _INSIDE))
+                return concat(start, ":", stop)
+            case ast.Lambda(args=ast.arguments(args=[]), body=body):
+                return concat("lambda: ", self.optional(body))
             case ast.Lambda(args=ast.arguments(args=[parameter]), body=body):
                 return concat(f"lambda {parameter.arg}: ", self.optional(body))
             case ast.Starred(value=value):
@@ -382,9 +393,10 @@ class _Statement:
         items = [self.expression(element, _INSIDE) for element in elements]
         return _brackets(left, _separated(items), right, level)
 
-    def comprehension(self, element: ast.expr, *generators: ast.comprehension) -> Doc:
+    def comprehension(self, element: ast.expr | Doc, *generators: ast.comprehension) -> Doc:
         """Return the inside of a comprehension."""
-        parts: list[Doc] = [Group(self.expression(element, _INSIDE))]
+        first = self.expression(element, _INSIDE) if isinstance(element, ast.expr) else element
+        parts: list[Doc] = [Group(first)]
         for generator in generators:
             head = f"for {self.flat(generator.target)} in "
             parts += [LINE, concat(head, self.expression(generator.iter, _INSIDE))]
