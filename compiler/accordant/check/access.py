@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from accordant.check import checked
+from accordant.check import checked, lists
 from accordant.check.counts import SIZE_WORDS
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.suggestions import listing, suggest
 from accordant.check.surroundings import Surroundings
 from accordant.check.types import (
+    ListType,
     MapType,
     OrderedType,
     RecordType,
@@ -16,6 +17,7 @@ from accordant.check.types import (
     SetType,
     TupleType,
     Type,
+    UnionType,
 )
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
@@ -102,6 +104,24 @@ def field_of(
         case SetType() if name in SIZE_WORDS:
             help_ = f"write `size({node.subject.span.text})`"
             return place.error(Code.UNKNOWN_FIELD, "a set has no fields", node.field.span, help_)
+        case ListType():
+            text = node.subject.span.text
+            help_ = (
+                f"write `len({text})`"
+                if name in SIZE_WORDS
+                else f"the last element is `{text}[-1]`"
+            )
+            return place.error(Code.UNKNOWN_FIELD, "a list has no fields", node.field.span, help_)
+        case UnionType(cases=cases):
+            case = next((case for case in cases if name in dict(case.fields)), cases[0])
+            parts = ", ".join(field if field == name else "_" for field, _ in case.fields)
+            pattern = f"{case}({parts})" if parts else str(case)
+            return place.error(
+                Code.UNKNOWN_FIELD,
+                f"the fields of a value of {type_} depend on its case",
+                node.field.span,
+                f"match it first: `if {node.subject.span.text} is {pattern}:`",
+            )
         case RoleType():
             return variable_of(place, node, subject, type_)
         case _:
@@ -158,18 +178,24 @@ def variable_of(
 
 
 def lookup(place: Surroundings, node: tree.IndexExpression) -> checked.Expression:
-    """Return `m[k]`."""
-    subject = place.infer(node.subject)
+    """Return `m[k]` or `xs[i]`."""
+    subject = place.container(node.subject)
     type_ = subject.type
+    if isinstance(type_, ListType):
+        return lists.element(place, node, subject)
     if not isinstance(type_, MapType):
         for index in node.indices:
             place.infer(index, ERROR)
         if not broken(type_):
             place.error(
                 Code.NOT_A_MAP,
-                f"only a map has entries, and this is of type {type_}",
+                f"only a map or list can be indexed, and this is of type {type_}",
                 node.subject.span,
-                "for a set, write `x in s`" if str(type_).startswith("set") else None,
+                "for a set, write `x in s`"
+                if isinstance(type_, SetType)
+                else f"name its parts: `let (a, b) = {node.subject.span.text}`"
+                if isinstance(type_, TupleType)
+                else None,
             )
         return failure(node.span)
     return checked.Lookup(type_.value, subject, key(place, node, type_), node.span)

@@ -1,5 +1,6 @@
-"""Built-in functions: `size`, `min`, `max`, `abs`, and `sum`, `any` and `all` of a generator.
+"""Built-in functions.
 
+They are `size`, `min`, `max`, `abs`, `range`, `is_prefix`, `set`, and `sum`, `any` and `all`.
 None of these names is reserved. A record or definition of the same name takes precedence.
 """
 
@@ -7,16 +8,22 @@ from __future__ import annotations
 
 from typing import Final
 
-from accordant.check import checked, counts, extremes, formulas, generators, integers
+from accordant.check import checked, counts, extremes, formulas, generators, integers, lists
 from accordant.check.mode import Mode
 from accordant.check.suggestions import suggest
 from accordant.check.surroundings import Surroundings
-from accordant.check.types import BOOL, INT, SetType, Type
-from accordant.diagnostics import Code
+from accordant.check.types import INT, ListType, SetType, Type
+from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 
-FUNCTIONS: Final = ("size", "len", "min", "max", "abs", "sum")
+FUNCTIONS: Final = ("size", "len", "min", "max", "abs", "sum", "range", "is_prefix", "set")
 AGGREGATES: Final = ("sum", "min", "max", "any", "all")
+_USAGE: Final = {
+    **dict.fromkeys(("min", "max", "range"), "a, b"),
+    "abs": "a",
+    "sum": "e for x in s",
+    "is_prefix": "xs, ys",
+}
 
 
 def call(
@@ -31,17 +38,30 @@ def call(
         case "abs", (argument,):
             number = place.check(argument, INT)
             return checked.Extremum(INT, "max", number, integers.negated(number, node), node.span)
+        case "range", (_,) | (_, _):
+            return lists.interval(place, node)
+        case "is_prefix", (_, _):
+            return lists.is_prefix(place, node)
+        case "set", ():
+            return place.infer(tree.SetExpression((), node.span), hint)
+        case "set", (argument,):
+            return _as_set(place, argument, node.span)
+        case "any" | "all", (tree.ListBuilder(generator=generator),):
+            return aggregate(
+                place, tree.AggregateExpression(node.function, generator, node.span), hint
+            )
         case "min" | "max", (_, *_):
             return extremes.call(place, node, hint)
         case "sum", (argument,):
             if place.mode is Mode.INITIAL:
                 return generators.not_initial(place, node.span)
-            set_ = place.check(argument, SetType(INT))
+            is_list = isinstance(place.glance(argument).type, ListType)
+            set_ = place.check(argument, ListType(INT) if is_list else SetType(INT))
             each = place.scope.anonymous("number", INT, node.span)
             ranges = (checked.Range(each, None, set_),)
             return checked.Sum(ranges, None, checked.Local(each, node.span), node.span)
         case name, arguments if name in FUNCTIONS:
-            usage = {"min": "a, b", "max": "a, b", "abs": "a", "sum": "e for x in s"}.get(name, "s")
+            usage = _USAGE.get(name, "s")
             return place.error(
                 Code.WRONG_ARGUMENT_COUNT,
                 f"`{name}` can't be applied to {len(arguments)} "
@@ -51,6 +71,19 @@ def call(
             )
         case _:
             return None
+
+
+def _as_set(place: Surroundings, argument: tree.Expression, span: Span) -> checked.Expression:
+    """Return `set(xs)`."""
+    source = place.as_set(argument)
+    if isinstance(source.type, SetType):
+        return source
+    if place.mode is Mode.INITIAL:
+        return generators.not_initial(place, span)
+    type_ = formulas.element_of(place, source, argument, "`set` takes")
+    each = place.scope.anonymous("element", type_, span)
+    ranges = (checked.Range(each, None, source),)
+    return checked.SetOf(SetType(type_), ranges, None, checked.Local(each, span), span)
 
 
 def aggregate(
@@ -71,6 +104,10 @@ def aggregate(
         return extremes.call(
             place, tree.CallExpression(node.function, (generator,), node.span), hint
         )
+    if name == "set":
+        return generators.set_of(place, generator, node.span, hint)
+    if name == "list":
+        return generators.list_of(place, generator, node.span, hint)
     if name != "sum":
         return place.error(
             Code.UNKNOWN_NAME,
@@ -83,5 +120,5 @@ def aggregate(
     inner = place.asking(False)
     with place.scope.nested():
         bound = generators.ranges(inner, generator.binders)
-        where = None if generator.condition is None else inner.check(generator.condition, BOOL)
+        where = None if generator.condition is None else inner.matching(generator.condition)
         return checked.Sum(bound, where, inner.check(generator.element, INT), node.span)

@@ -1,15 +1,31 @@
-"""Assignments. `x += 1` and `r.f := e` become assignments of the whole value."""
+"""Assignments. `x += 1`, `r.f := e` and `xs[i] := e` become assignments of the whole value."""
 
 from __future__ import annotations
 
-from accordant.check import checked, clears
+from accordant.check import checked, clears, lists, maps
 from accordant.check.expressions import Expressions
 from accordant.check.failure import ERROR, broken
 from accordant.check.places import Place, place_of
 from accordant.check.sets import change_of
-from accordant.check.types import IntType, MapType, OrderedType, RecordType, SetType
+from accordant.check.types import IntType, ListType, MapType, OrderedType, RecordType, SetType
 from accordant.diagnostics import Code
 from accordant.syntax import tree
+
+
+def desugared(code: Expressions, node: tree.Statement) -> tree.Statement:
+    """Return `xs.append(x)` and `xs.extend(ys)` as assignments, and other statements unchanged."""
+    match node:
+        case tree.Perform(
+            call=tree.CallExpression(
+                function=tree.Name(text="append" | "extend" as name), arguments=(added,), node=xs
+            )
+        ) if xs is not None and isinstance(code.as_formula().glance(xs).type, ListType):
+            if name == "append":
+                added = tree.ListExpression((added,), added.span)
+            value = tree.BinaryExpression("+", xs, added, node.span, node.span)
+            return tree.Assign(xs, ":=", value, node.span)
+        case _:
+            return node
 
 
 def assign(code: Expressions, node: tree.Assign) -> checked.Statement | None:
@@ -17,11 +33,7 @@ def assign(code: Expressions, node: tree.Assign) -> checked.Statement | None:
     if code.is_state(node.value):
         code.no_value(node.value, f"write `become {node.value.span.text}`")
         return None
-    whole = node.target
-    while isinstance(whole, tree.FieldExpression) and isinstance(
-        code.as_formula().glance(whole.subject).type, RecordType
-    ):
-        whole = whole.subject
+    whole, depth = _whole(code, node.target)
     place = place_of(code, whole)
     if place is None:
         code.infer(node.value, ERROR)
@@ -32,11 +44,13 @@ def assign(code: Expressions, node: tree.Assign) -> checked.Statement | None:
     if isinstance(place.type, SetType) and node.operator != ":=":
         change = change_of(values, node.operator, node.value, place.type)
         return change and checked.Assign(place.variable, place.keys, *change, node.span)
-    target = None if whole is node.target else values.infer(node.target)
+    target = values.infer(node.target) if depth or isinstance(place.type, ListType) else None
     type_ = place.type if target is None else target.type
     if node.operator == ":=":
         value = values.check(node.value, type_)
-    elif isinstance(type_, IntType | OrderedType | SetType):
+    elif target is not None and isinstance(type_, ListType) and node.operator == "+=":
+        value = lists.appended(values, target, node.value, node.span)
+    elif isinstance(type_, IntType | OrderedType | SetType | ListType):
         sum_ = tree.BinaryExpression(
             node.operator[0], node.target, node.value, node.span, node.span
         )
@@ -44,39 +58,62 @@ def assign(code: Expressions, node: tree.Assign) -> checked.Statement | None:
     else:
         values.infer(node.value, ERROR)
         if not broken(type_):
-            message = f"`{node.operator}` is for sets and numbers, and this is of type {type_}"
+            kinds = "sets, lists" if node.operator == "+=" else "sets"
+            message = f"`{node.operator}` is for {kinds} and numbers, and this is of type {type_}"
             code.error(
                 Code.NOT_A_SET, message, node.target.span, "write `:=` to give it a new value"
             )
         return None
-    while isinstance(target, checked.FieldOf):
-        value, target = _with_field(target, value), target.subject
+    for _ in range(depth):
+        if not isinstance(target, checked.FieldOf | checked.Element | checked.Lookup):
+            if not broken(type_):
+                message = "a part of a value can't be assigned separately"
+                code.error(Code.NOT_ASSIGNABLE, message, node.target.span, "assign the whole value")
+            return None
+        value, target = _with_part(target, value)
     return checked.Assign(place.variable, place.keys, "set", value, node.span)
 
 
-def _with_field(field: checked.FieldOf, value: checked.Expression) -> checked.Expression:
-    """Return the record that `field` reads, with another value in that field."""
-    record, span = field.subject, field.span
-    assert isinstance(record.type, RecordType)
-    parts = tuple(
-        value if index == field.index else checked.FieldOf(type_, record, name, index, span)
-        for index, (name, type_) in enumerate(record.type.fields)
+def _whole(code: Expressions, target: tree.Expression) -> tuple[tree.Expression, int]:
+    """Return the outermost record or list that `target` is part of, and how deep inside it is."""
+    found, depth = (target, 0), 0
+    while isinstance(target, tree.FieldExpression | tree.IndexExpression):
+        kind = RecordType if isinstance(target, tree.FieldExpression) else ListType
+        target, depth = target.subject, depth + 1
+        if isinstance(code.as_formula().glance(target).type, kind):
+            found = target, depth
+    return found
+
+
+def _with_part(
+    part: checked.FieldOf | checked.Element | checked.Lookup, value: checked.Expression
+) -> tuple[checked.Expression, checked.Expression]:
+    """Return what `part` is read from: with `value` in its place, and as it is."""
+    span = part.span
+    if isinstance(part, checked.FieldOf):
+        record = part.subject
+        assert isinstance(record.type, RecordType)
+        parts = tuple(
+            value if index == part.index else checked.FieldOf(type_, record, name, index, span)
+            for index, (name, type_) in enumerate(record.type.fields)
+        )
+        return checked.RecordValue(record.type, parts, span), record
+    whole, key = (
+        (part.map, part.key) if isinstance(part, checked.Lookup) else (part.list, part.index)
     )
-    return checked.RecordValue(record.type, parts, span)
+    assert isinstance(whole.type, MapType | ListType)
+    return checked.Updated(whole.type, whole, key, value, span), whole
 
 
 def _map(values: Expressions, node: tree.Assign, place: Place) -> checked.Statement | None:
-    if isinstance(node.value, tree.SetExpression) and not node.value.elements:
+    assert isinstance(place.type, MapType)
+    empty = isinstance(node.value, tree.SetExpression) and not node.value.elements
+    if empty and not place.keys and not isinstance(place.type.value, MapType):
         return clears.reset(values, node, place.variable)
-    values.error(
-        Code.NOT_ASSIGNABLE,
-        "a map is assigned entry by entry, not as a whole",
-        node.target.span,
-        f"write `{node.target.span.text}[k] := …`, in a `for` over a set of keys if there are "
-        "several",
-    )
-    values.infer(node.value, ERROR)
-    return None
+    mark = len(values.diagnostics.items)
+    maps.require_value(values, place.variable, node.target.span)
+    value = values.check(node.value, place.type if len(values.diagnostics.items) == mark else ERROR)
+    return checked.Assign(place.variable, place.keys, "set", value, node.span)
 
 
 def is_to_ghost(code: Expressions, node: tree.Assign | tree.Clear) -> bool:

@@ -6,6 +6,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from itertools import count
 
+from msgspec.structs import replace
+
 from accordant.check import checked
 from accordant.check.types import Type
 from accordant.check.uses import Uses
@@ -28,6 +30,9 @@ class Scope:
         self._frames: list[dict[str, checked.Binding]] = [{}]
         # Names that a pattern in the wrong place would have bound; their uses are no news.
         self.forgiven: set[str] = set()
+        # Names that patterns inside expressions have bound, and that are out of scope again.
+        self.matched: dict[str, checked.Binding] = {}
+        self._aliases: dict[int, checked.Expression] = {}
 
     @contextmanager
     def nested(self) -> Iterator[None]:
@@ -36,7 +41,8 @@ class Scope:
         try:
             yield
         finally:
-            self._frames.pop()
+            frame = self._frames.pop()
+            self.matched |= {name: b for name, b in frame.items() if b.number in self._aliases}
 
     def find(self, name: str) -> checked.Binding | None:
         """Return the local called `name`."""
@@ -81,6 +87,24 @@ class Scope:
         self._frames[-1][name] = binding
         self._uses.bind(binding)
         return binding
+
+    def alias(self, name: tree.Name, value: checked.Expression, diagnostics: Diagnostics) -> None:
+        """Bind a name that stands for an expression, until it is forgotten or settled."""
+        self._aliases[self.bind(name, value.type, diagnostics).number] = value
+
+    def value_of(self, binding: checked.Binding, span: Span) -> checked.Expression:
+        """Return what a use of a local name means."""
+        alias = self._aliases.get(binding.number)
+        return checked.Local(binding, span) if alias is None else replace(alias, span=span)
+
+    def settle(self) -> list[checked.Let]:
+        """Turn the aliases in scope into `let`s: later statements may change what they read."""
+        return [
+            checked.Let(checked.BindPattern(binding), value, binding.span)
+            for frame in self._frames
+            for binding in frame.values()
+            if (value := self._aliases.pop(binding.number, None)) is not None
+        ]
 
     def anonymous(self, name: str, type_: Type, span: Span) -> checked.Binding:
         """Return a binding that no name in the spec refers to."""

@@ -7,21 +7,19 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.check import checked, extremes, integers, numerals, walk
+from accordant.check import checked, extremes, integers, numerals, spellings, walk
 from accordant.check.declarations import Routine, kind_of, routines_of
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.suggestions import suggest
 from accordant.check.surroundings import Surroundings
-from accordant.check.types import OrderedType, RoleType, SetType, Type
+from accordant.check.types import OrderedType, RoleType, Type
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
 from accordant.syntax.words import FOREIGN_WORDS
 
 LARGEST: Final = 200_000
 """Nodes of the checked tree that one call may expand to."""
-
-_SET_METHODS: Final = {"add": "+=", "update": "+=", "remove": "-=", "discard": "-="}
 
 
 def constant(
@@ -118,7 +116,7 @@ def perform(place: Surroundings, node: tree.Perform) -> checked.Statement | None
 def _subject(place: Surroundings, node: tree.CallExpression) -> checked.Expression | None:
     """Return the node at which a call is made, if there is one."""
     if node.node is not None:
-        return place.infer(node.node)
+        return place.container(node.node)
     return None if place.role is None else checked.SelfNode(place.role, node.span)
 
 
@@ -171,14 +169,8 @@ def _no_method(
     if isinstance(subject.type, RoleType):
         message = "a node can't call a procedure of another node"
         return place.error(Code.FOREIGN_VARIABLE, message, node.span, "send it a message")
-    name, help_ = node.function.text, None
-    if isinstance(subject.type, SetType) and name in _SET_METHODS and len(node.arguments) == 1:
-        help_ = f"write `{subject.span.text} {_SET_METHODS[name]} {node.arguments[0].span.text}`"
-    elif name == "clear":
-        help_ = f"write `{subject.span.text} := {{}}`"
-    elif name == "get" and node.arguments:
-        help_ = f"write `{subject.span.text}[{node.arguments[0].span.text}]`"
-    message = f"a value of type {subject.type} has no methods"
+    message = f"a value of type {subject.type} has no method `{node.function.text}`"
+    help_ = spellings.for_method(subject.type, node)
     return place.error(Code.UNKNOWN_FIELD, message, node.function.span, help_)
 
 

@@ -354,7 +354,7 @@ class Comprehension(Placed, frozen=True):
 
 
 class FieldOf(Placed, frozen=True):
-    """A field of a record; `index` counts from 0."""
+    """A field of a record, or (then `name` is the index) a part of a tuple; `index` is from 0."""
 
     type: Type
     subject: Expression

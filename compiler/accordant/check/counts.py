@@ -1,4 +1,4 @@
-"""`size(s)`: the number of elements of a set."""
+"""`size(s)`: the number of elements of a set or list."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Final
 from accordant.check import checked
 from accordant.check.failure import broken, failure
 from accordant.check.surroundings import Surroundings
-from accordant.check.types import MapType, QuorumType, SetType
+from accordant.check.types import ListType, MapType, QuorumType, SetType
 from accordant.diagnostics import Code
 from accordant.syntax import tree
 
@@ -22,11 +22,13 @@ def size(
     set_ = place.as_set(argument)
     if isinstance(set_.type, SetType | QuorumType):
         return checked.Size(set_, node.span)
+    if isinstance(set_.type, ListType):
+        return checked.Length(set_, node.span)
     if broken(set_.type):
         return failure(node.span)
     return place.error(
         Code.NOT_A_SET,
-        f"only a set has a size, and this is of type {set_.type}",
+        f"only a set or list has a size, and this is of type {set_.type}",
         argument.span,
         "a map has an entry for every key: keep the keys that are in use in a set"
         if isinstance(set_.type, MapType)

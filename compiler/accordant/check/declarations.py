@@ -2,8 +2,8 @@
 
 All declarations at the top of a spec share one space of names, whatever their kind, so that a
 name means one thing wherever a reader meets it. Properties, facts and scenarios have a space of
-their own (they are named on the command line, and properties in scenarios), enum members one an
-enum, and variables, timers and states one a role.
+their own (they are named on the command line, and properties in scenarios), members and cases
+one an enum or union, and variables, timers and states one a role.
 """
 
 from __future__ import annotations
@@ -37,6 +37,7 @@ Declared = (
     | tree.CounterDeclaration
     | tree.EnumDeclaration
     | tree.RecordDeclaration
+    | tree.UnionDeclaration
     | tree.SignatureDeclaration
     | tree.ParameterDeclaration
     | tree.QuorumDeclaration
@@ -55,7 +56,9 @@ class Declarations:
     names: dict[str, Declared] = field(default_factory=dict)
     properties: dict[str, tree.PropertyDeclaration] = field(default_factory=dict)
     scenarios: dict[str, tree.ScenarioDeclaration] = field(default_factory=dict)
-    members: dict[str, list[tree.EnumDeclaration]] = field(default_factory=dict)
+    members: dict[str, list[tree.EnumDeclaration | tree.UnionDeclaration]] = field(
+        default_factory=dict
+    )
     byzantine: dict[str, tree.ByzantineDeclaration] = field(default_factory=dict)  # by role
     uses: Uses = field(default_factory=Uses)
     files: dict[Source, Span] = field(default_factory=dict)  # imported, and by which `import`
@@ -96,7 +99,7 @@ class Declarations:
                     parts += [state.name for state in role.states]
             case tree.RecordDeclaration(fields=fields):
                 parts += [field_.name for field_ in fields]
-            case tree.EnumDeclaration(members=members):
+            case tree.EnumDeclaration(members=members) | tree.UnionDeclaration(members=members):
                 parts += members
             case _:
                 pass
@@ -143,6 +146,8 @@ def kind_of(declaration: Declared) -> str:
             return "an enum"
         case tree.RecordDeclaration():
             return "a record"
+        case tree.UnionDeclaration():
+            return "a union"
         case tree.SignatureDeclaration(kind="message"):
             return "a message"
         case tree.SignatureDeclaration(kind="request"):
@@ -203,8 +208,12 @@ def gather(protocol: tree.Protocol, diagnostics: Diagnostics) -> Declarations:
         _refuse_reserved(name, reserved, diagnostics)
         found.names[name.text] = declaration
         match declaration:
-            case tree.EnumDeclaration(members=members):
-                distinct(members, "member", diagnostics)
+            case tree.EnumDeclaration(members=members) | tree.UnionDeclaration(members=members):
+                cases = declaration.cases if isinstance(declaration, tree.UnionDeclaration) else ()
+                distinct(members, "case" if cases else "member", diagnostics)
+                for case in cases:
+                    _refuse_reserved(case.name, _ALWAYS_RESERVED, diagnostics)
+                    distinct((f.name for f in case.fields), "field", diagnostics)
                 for member in dict.fromkeys(member.text for member in members):
                     found.members.setdefault(member, []).append(declaration)
             case tree.RecordDeclaration(fields=fields) | tree.SignatureDeclaration(fields=fields):

@@ -20,8 +20,12 @@ from accordant.check import (
     counts,
     formulas,
     generators,
+    lists,
+    maps,
     numerals,
     operators,
+    patterns,
+    spellings,
 )
 from accordant.check.declarations import kind_of
 from accordant.check.failure import ERROR, agree, broken, failure
@@ -32,6 +36,7 @@ from accordant.check.types import (
     BOOL,
     INT,
     EnumType,
+    ListType,
     MapType,
     OptionType,
     OrderedType,
@@ -40,7 +45,7 @@ from accordant.check.types import (
     SetType,
     TupleType,
     Type,
-    is_flat,
+    UnionType,
 )
 from accordant.diagnostics import Code, Label
 from accordant.syntax import tree
@@ -52,6 +57,13 @@ class Expressions(Surroundings):
 
     def infer(self, node: tree.Expression, hint: Type | None = None) -> checked.Expression:
         """Return the expression, of whatever type it has; `hint` is what would fit here."""
+        found = self.container(node, hint)
+        if not (self.mode is Mode.FORMULA and node.span in self.sides):  # see `_comparison`
+            maps.require_whole(self, found)
+        return found
+
+    def container(self, node: tree.Expression, hint: Type | None = None) -> checked.Expression:
+        """Like `infer`, where a map is not used as a whole, so that any map variable may stand."""
         match node:
             case tree.NameExpression():
                 return self._name(node, hint)
@@ -64,19 +76,28 @@ class Expressions(Surroundings):
             case tree.SomeExpression(content=content):
                 wanted = hint.content if isinstance(hint, OptionType) else None
                 value_ = self.infer(content, wanted)
-                self._require_flat(value_, "the content of an option")
-                return checked.SomeValue(OptionType(value_.type), value_, node.span)
+                type_ = self.symbols.types.option_of(value_.type, content.span)
+                return checked.SomeValue(type_, value_, node.span)
             case tree.TupleExpression(parts=parts):
                 hints: list[Type | None] = [None] * len(parts)
                 if isinstance(hint, TupleType) and len(hint.parts) == len(parts):
                     hints = list(hint.parts)
                 values = tuple(self.infer(p, h) for p, h in zip(parts, hints, strict=True))
-                self._no_maps(values)
                 return checked.TupleValue(
                     TupleType(tuple(value.type for value in values)), values, node.span
                 )
             case tree.SetExpression():
                 return self._set(node, hint)
+            case tree.ListExpression():
+                return self._list(node, hint)
+            case tree.ListBuilder(generator=generator):
+                return generators.list_of(self, generator, node.span, hint)
+            case tree.SliceExpression():
+                return lists.sliced(self, node, hint)
+            case tree.MapExpression():
+                return maps.literal(self, node, hint)
+            case tree.MapBuilder():
+                return generators.map_of(self, node, hint)
             case tree.FieldExpression():
                 return access.field_of(self, node, hint)
             case tree.IndexExpression():
@@ -88,7 +109,8 @@ class Expressions(Surroundings):
             case tree.UnaryExpression() | tree.BinaryExpression():
                 return operators.operation(self, node, hint)
             case tree.IsExpression():
-                return operators.test(self, node)
+                with self.scope.nested():
+                    return operators.test(self, node)
             case tree.IntLiteral(value=number):
                 if isinstance(hint, OrderedType):
                     return numerals.literal(self, number, hint, node.span)
@@ -104,7 +126,7 @@ class Expressions(Surroundings):
                     Code.UNSUPPORTED_TYPE,
                     "this is not a value",
                     node.span,
-                    "write a set as `{e for x in s}`"
+                    "write a set as `{e for x in s}`, and a list as `[e for x in xs]`"
                     if isinstance(node, tree.Generator)
                     else "only the `key` of `min` and `max` can be a `lambda`",
                 )
@@ -131,14 +153,8 @@ class Expressions(Surroundings):
                 first = self.condition(left)
                 second = self.condition(right)
                 return checked.Logical("and", first, second, node.span)
-            case tree.IsExpression(subject=subject, pattern=tree.SomePattern(content=content)) if (
-                content is not None
-            ):
-                value = operators.option(self, subject)
-                type_ = value.type.content if isinstance(value.type, OptionType) else ERROR
-                tests: list[checked.Expression] = []
-                pattern = self.pattern(content, type_, tests)
-                return all_of((checked.Match(value, pattern, node.span), *tests))
+            case tree.IsExpression(subject=subject, pattern=tree.SomePattern() as pattern):
+                return all_of(self.unwrapped(operators.option(self, subject), pattern, node.span))
             case tree.BinaryExpression(
                 operator="=",
                 left=left,
@@ -152,7 +168,21 @@ class Expressions(Surroundings):
                 self.scope.forgiven.add(name.text)
                 return unknown
             case _:
+                return self.matching(node)
+
+    def matching(self, node: tree.Expression) -> checked.Expression:
+        """Return a condition; names in its patterns become aliases in the present scope."""
+        match node:
+            case tree.BinaryExpression(operator="and", left=left, right=right):
+                return checked.Logical("and", self.matching(left), self.matching(right), node.span)
+            case tree.IsExpression():
+                return operators.test(self, node)
+            case _:
                 return self.check(node, BOOL)
+
+    def matched(self, value: checked.Expression, pattern: tree.Pattern) -> list[checked.Expression]:
+        """Return the conditions under which a value matches; names become aliases of its parts."""
+        return patterns.matched(self, value, pattern)
 
     # --- names ---
 
@@ -162,7 +192,10 @@ class Expressions(Surroundings):
         local = self.scope.find(name)
         if local is not None:
             uses.note(node.name, local.span)
-            return checked.Local(local, node.span)
+            return self.scope.value_of(local, node.span)
+        if name == "_" and self.wildcards is not None and hint is not None:
+            self.wildcards.append(self.scope.anonymous("any", hint, node.span))
+            return checked.Local(self.wildcards[-1], node.span)
         if name == "self" and self.role is not None:
             uses.word(node.name, self.role)
             return checked.SelfNode(self.role, node.span)
@@ -184,29 +217,36 @@ class Expressions(Surroundings):
             self.symbols.declarations.note(node.name)
             return access.read(self, None, self.symbols.ghosts[name], node.span)
         if name in self.symbols.declarations.members:
-            return self._member(node, hint)
+            return self._member(tree.CallExpression(node.name, (), node.span), hint)
         uses.want(node.name, hint)
         return self._global_name(node, hint)
 
-    def _member(self, node: tree.NameExpression, hint: Type | None) -> checked.Expression:
-        name = node.name.text
-        enums = self.symbols.declarations.members[name]
+    def _member(self, node: tree.CallExpression, hint: Type | None) -> checked.Expression:
+        """Return a member of an enum or a case of a union; a bare name has no arguments."""
+        name = node.function.text
+        owners = self.symbols.declarations.members[name]
         if hint is not None and broken(hint):
             return failure(node.span)
-        if isinstance(hint, EnumType) and name in hint.members:
-            self.symbols.declarations.note_part(node.name, hint.name)
-            return checked.EnumValue(hint, name, node.span)
-        if len(enums) > 1:
+        if node.arguments:
+            owners = [owner for owner in owners if isinstance(owner, tree.UnionDeclaration)]
+        if isinstance(hint, EnumType | UnionType):
+            owners = [owner for owner in owners if owner.name.text == hint.name] or owners
+        if len(owners) > 1:
+            only_enums = all(isinstance(owner, tree.EnumDeclaration) for owner in owners)
             return self.error(
                 Code.CANNOT_INFER_TYPE,
-                f"`{name}` is a value of several enums",
+                f"`{name}` is a value of several {'enums' if only_enums else 'types'}",
                 node.span,
                 "use it where the type is known, such as in a comparison with a variable",
-                tuple(Label(enum.name.span, "one of them") for enum in enums),
+                tuple(Label(owner.name.span, "one of them") for owner in owners),
             )
-        self.symbols.declarations.note_part(node.name, enums[0].name.text)
-        enum = self.symbols.enum(enums[0].name.text)
-        return failure(node.span) if enum is None else checked.EnumValue(enum, name, node.span)
+        type_ = self.symbols.types.named(owners[0].name)
+        if isinstance(type_, UnionType):
+            return patterns.construct(self, node, type_)
+        if not isinstance(type_, EnumType):
+            return failure(node.span)
+        self.symbols.declarations.note_part(node.function, type_.name)
+        return checked.EnumValue(type_, name, node.span)
 
     def _global_name(self, node: tree.NameExpression, hint: Type | None) -> checked.Expression:
         """Return what a name that is no variable and no enum's value stands for."""
@@ -257,6 +297,16 @@ class Expressions(Surroundings):
             )
         if name in self.scope.forgiven:
             return failure(node.span)
+        if name in self.scope.matched:
+            return self.error(
+                Code.PATTERN_NOT_ALLOWED,
+                f"`{name}` has a value only where its pattern is known to match",
+                node.span,
+                "use it after `and` or `implies`, or in the branch that the pattern guards",
+                (Label(self.scope.matched[name].span, "bound here"),),
+            )
+        if name == "_":
+            help_ = "`_` belongs in a pattern, as in `e is Put(_, v)`, or in an argument of `sent`"
         if self.is_state(node):
             return self.no_value(node, f"test it with `… is {name}`, enter it with `become {name}`")
         if self.role is not None and self.symbols.declarations.routine(self.role.name, name):
@@ -325,42 +375,42 @@ class Expressions(Surroundings):
     # --- values ---
 
     def _set(self, node: tree.SetExpression, hint: Type | None) -> checked.Expression:
-        element_hint = hint.element if isinstance(hint, SetType) else None
-        if not node.elements:
-            if isinstance(hint, SetType):
-                return checked.SetValue(hint, (), node.span)
-            return self._untyped(node, "`{}`", "an empty set", hint)
-        first = self.infer(node.elements[0], element_hint)
-        self._require_flat(first, "an element of a set")
-        type_ = (
-            element_hint if element_hint is not None and not broken(element_hint) else first.type
-        )
-        rest = tuple(self.check(element, type_) for element in node.elements[1:])
-        return checked.SetValue(SetType(first.type), (first, *rest), node.span)
+        if node.elements:
+            wanted = hint.element if isinstance(hint, SetType) else None
+            type_, elements = lists.elements(self, node.elements, wanted)
+            return checked.SetValue(SetType(type_), elements, node.span)
+        if isinstance(hint, SetType):
+            return checked.SetValue(hint, (), node.span)
+        if isinstance(hint, MapType):
+            type_ = self.symbols.types.map_of(hint.key, hint.value, node.span, "an expression")
+            return checked.EmptyMap(type_, node.span)
+        return self._untyped(node, "`{}`", "an empty set", hint)
+
+    def _list(self, node: tree.ListExpression, hint: Type | None) -> checked.Expression:
+        if node.elements:
+            wanted = hint.element if isinstance(hint, ListType) else None
+            type_, elements = lists.elements(
+                self, node.elements, ERROR if hint == ERROR else wanted
+            )
+            return checked.ListValue(ListType(type_), elements, node.span)
+        if isinstance(hint, ListType):
+            return checked.ListValue(hint, (), node.span)
+        return self._untyped(node, "`[]`", "an empty list", hint)
 
     def _conditional(
         self, node: tree.ConditionalExpression, hint: Type | None
     ) -> checked.Expression:
-        condition = self.check(node.condition, BOOL)
-        then, otherwise = self.asking(False).alike((node.then, node.otherwise), hint)
+        inner, otherwise = self.asking(False), None
+        if self.needs_context(node.then) and not self.needs_context(node.otherwise):
+            otherwise = inner.infer(node.otherwise, hint)
+        with self.scope.nested():
+            condition = self.matching(node.condition)
+            then = inner.infer(node.then, hint if otherwise is None else otherwise.type)
+        if otherwise is None:
+            otherwise = inner.infer(node.otherwise, then.type)
         if not agree(then.type, otherwise.type):
             return self.mismatch(node.otherwise, otherwise, then.type)
-        self._no_maps((then,))
         return checked.Conditional(then.type, condition, then, otherwise, node.span)
-
-    def _require_flat(self, value: checked.Expression, what: str) -> None:
-        if not is_flat(value.type) and not broken(value.type):
-            self.error(Code.UNSUPPORTED_TYPE, f"{what} can't be of type {value.type}", value.span)
-
-    def _no_maps(self, values: tuple[checked.Expression, ...]) -> None:
-        for value in values:
-            if isinstance(value.type, MapType):
-                self.error(
-                    Code.UNSUPPORTED_TYPE,
-                    "a map can't be part of another value",
-                    value.span,
-                    "use its entries, `m[k]`",
-                )
 
     def _call(self, node: tree.CallExpression, hint: Type | None = None) -> checked.Expression:
         function = calls.call(self, node)
@@ -368,6 +418,12 @@ class Expressions(Surroundings):
             return function
         name = node.function.text
         declaration = self.symbols.declarations.names.get(name)
+        owners = self.symbols.declarations.members.get(name, ())
+        if any(isinstance(owner, tree.UnionDeclaration) for owner in owners) and (
+            isinstance(hint, UnionType)
+            or not isinstance(declaration, tree.RecordDeclaration | tree.DefinitionDeclaration)
+        ):
+            return self._member(node, hint)
         self.symbols.declarations.note(node.function)
         match declaration:
             case tree.RecordDeclaration():
@@ -401,13 +457,18 @@ class Expressions(Surroundings):
                 built_in = aggregates.call(self, node, hint)
                 if built_in is not None:
                     return built_in
+                if isinstance(hint, UnionType) and name[0].isupper():
+                    patterns.unknown(self, node.function, hint)
+                    return failure(node.span)
                 known = [*self._functions(), *aggregates.FUNCTIONS]
                 self.symbols.declarations.uses.unknown(node.function, known)
                 return self.error(
                     Code.UNKNOWN_NAME,
                     f"there is no function, record or definition `{name}`",
                     node.function.span,
-                    "write `size(s)`" if name in counts.SIZE_WORDS else suggest(name, known),
+                    "write `size(s)`"
+                    if name in counts.SIZE_WORDS
+                    else spellings.FUNCTIONS.get(name) or suggest(name, known),
                 )
 
     def _functions(self) -> list[str]:
@@ -416,7 +477,8 @@ class Expressions(Surroundings):
         role = None if self.role is None else names[self.role.name]
         own = role.functions if isinstance(role, tree.RoleDeclaration) else ()
         kinds = (tree.RecordDeclaration, tree.DefinitionDeclaration, tree.FunctionDeclaration)
-        return [d.name.text for d in (*names.values(), *own) if isinstance(d, kinds)]
+        cases = [c for d in names.values() if isinstance(d, tree.UnionDeclaration) for c in d.cases]
+        return [d.name.text for d in (*names.values(), *own, *cases) if isinstance(d, kinds)]
 
     def _ask(self, node: tree.AskExpression) -> checked.Expression:
         if self.mode is Mode.FORMULA:

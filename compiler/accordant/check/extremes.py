@@ -16,7 +16,7 @@ from accordant.check.failure import ERROR, agree, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.operators import ORDERS
 from accordant.check.surroundings import Surroundings
-from accordant.check.types import SetType, Type, has_order
+from accordant.check.types import ListType, SetType, Type, has_order
 from accordant.diagnostics import Code, Diagnostics, Span
 from accordant.syntax import tree
 
@@ -75,11 +75,12 @@ def _of_set(
     if isinstance(written, tree.Generator):
         set_ = generators.set_of(place, written, written.span, wanted)
     else:
-        set_ = place.infer(written, wanted)
-    if not isinstance(set_.type, SetType):
+        is_list = hint is not None and isinstance(written, tree.ListExpression | tree.ListBuilder)
+        set_ = place.infer(written, ListType(hint) if hint is not None and is_list else wanted)
+    if not isinstance(set_.type, SetType | ListType):
         if broken(set_.type):
             return failure(span)
-        message = f"`{kind}` of one argument needs a set, and this is of type {set_.type}"
+        message = f"`{kind}` of one argument needs a set or list, and this is of type {set_.type}"
         return place.error(Code.NOT_A_SET, message, written.span, f"write `{kind}(a, b)`")
     type_, function, key = set_.type.element, named.get("key"), None
     each = checked.Range(place.scope.anonymous("element", type_, span), None, None)
@@ -145,10 +146,12 @@ def commits(node: checked.Expression) -> Span | None:
 
 def _has_elements(set_: checked.Expression) -> bool:
     match set_:
-        case checked.SetValue(elements=elements):
+        case checked.SetValue(elements=elements) | checked.ListValue(elements=elements):
             return bool(elements)
         case checked.Changed(operator="union"):
             return _has_elements(set_.set) or _has_elements(set_.value)
+        case checked.Concat():
+            return _has_elements(set_.left) or _has_elements(set_.right)
         case checked.SetOf(ranges=ranges, condition=None):
             return all(one.domain is None or _has_elements(one.domain) for one in ranges)
         case checked.Changed(operator="add") | checked.Every():
@@ -179,7 +182,13 @@ def check_extremes(
             repeated.append(statement.condition)
     for node in (part for expression in once for part in walk.everything(expression)):
         match node:
-            case checked.QuantifiedIn() | checked.Sum() | checked.SetOf():
+            case (
+                checked.QuantifiedIn()
+                | checked.Sum()
+                | checked.SetOf()
+                | checked.ListOf()
+                | checked.MapOf()
+            ):
                 repeated += walk.parts(node)
             case checked.Best(key=key) if key is not None:
                 repeated.append(key)

@@ -11,7 +11,16 @@ from dataclasses import dataclass
 from typing import cast
 
 from accordant.check import checked
-from accordant.check.types import MapType, OptionType, RecordType, SetType, TupleType, Type
+from accordant.check.types import (
+    ListType,
+    MapType,
+    OptionType,
+    RecordType,
+    SetType,
+    TupleType,
+    Type,
+    UnionType,
+)
 from accordant.diagnostics import Span
 
 
@@ -36,7 +45,7 @@ def broken(type_: Type) -> bool:
     match type_:
         case OptionType(content=content):
             return broken(content)
-        case SetType(element=element):
+        case SetType(element=element) | ListType(element=element):
             return broken(element)
         case MapType(key=key, value=value):
             return broken(key) or broken(value)
@@ -44,6 +53,8 @@ def broken(type_: Type) -> bool:
             return any(broken(part) for part in parts)
         case RecordType(fields=fields):
             return any(broken(field_type) for _, field_type in fields)
+        case UnionType(cases=cases):
+            return any(map(broken, cases))
         case _:
             return type_ == ERROR
 

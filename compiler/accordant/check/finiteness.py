@@ -1,31 +1,42 @@
-"""Sums have finitely many terms, and quantifiers over integers are guarded.
+"""Sums have finitely many terms, and quantifiers over integers and collections are guarded.
 
 Both are range restriction: only finitely many values of a bound variable can make a summand differ
 from zero, or decide a quantifier. The prover's lemmas about sums are valid only then, and only then
 can an evaluator compute the result from the values that occur in a state.
 
 Histories, sets and options have finitely many rows, and finitely many entries of a map differ from
-its initial value. The exception is a ghost that is assigned an infinite comprehension.
+its initial value. The exception is a ghost that is assigned an infinite comprehension, which
+therefore can't become part of another value.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from accordant.check import checked, walk
 from accordant.check.integers import constant
+from accordant.check.maps import is_default, variable_of
 from accordant.check.types import (
+    BOOL,
+    INT,
     BoolType,
     EnumType,
     IntType,
+    ListType,
     MapType,
     OptionType,
     QuorumType,
+    RecordType,
     RoleType,
     SetType,
+    TupleType,
     Type,
+    UnionType,
+    components,
+    has_collection,
     has_integer,
+    is_flat,
     leaves,
 )
 from accordant.diagnostics import Code, Diagnostics, Span
@@ -33,19 +44,31 @@ from accordant.diagnostics import Code, Diagnostics, Span
 _Names: TypeAlias = frozenset[int]
 """Bindings, by their numbers."""
 
+_Literal: TypeAlias = tuple[checked.Expression, bool]
+"""A condition, and the value that it has."""
+
 _NONE: _Names = frozenset()
+_FINITE: Final = (RoleType, EnumType, BoolType, RecordType, TupleType, OptionType, UnionType)
+_BUILDERS: Final = (
+    checked.Sum,
+    checked.SetOf,
+    checked.ListOf,
+    checked.MapOf,
+    checked.Comprehension,
+)
 
 
 def uses_integers(protocol: checked.Protocol) -> bool:
-    """Whether integers occur anywhere but in thresholds and the assumptions about parameters."""
+    """Whether lists or integers occur, other than in thresholds and assumptions on parameters."""
     p = protocol
     declared = (p.records, p.messages, p.requests, p.outputs, p.questions, p.ghosts, p.roles)
     claimed = (p.definitions, p.properties, p.assumptions, p.scenarios)
-    return any(type(node) is IntType for node in checked.walk((declared, claimed)))
+    nodes = checked.walk((p.unions, declared, claimed))
+    return any(type(node) is IntType or type(node) is ListType for node in nodes)
 
 
 def check_finiteness(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
-    """Report unbounded sums and unguarded quantifiers over integers."""
+    """Report unbounded sums and unguarded quantifiers."""
     handlers = [handler for role in protocol.roles for handler in role.handlers]
     statements = [s for handler in handlers for s in walk.all_statements(handler.body)]
     for variable in (*protocol.ghosts, *(v for role in protocol.roles for v in role.variables)):
@@ -56,6 +79,9 @@ def check_finiteness(protocol: checked.Protocol, diagnostics: Diagnostics) -> No
         analysis.infinite
     ):
         analysis.infinite |= infinite
+    for statement in ghosts:
+        if isinstance(statement.value.type, MapType) or statement.operator == "add":
+            analysis.require_finite(statement.value)
     for expression in (
         *(handler.guard for handler in handlers),
         *(part for statement in statements for part in walk.own_expressions(statement)),
@@ -81,16 +107,23 @@ def _check_initial(variable: checked.Variable, diagnostics: Diagnostics) -> None
 
 def _rows(value: checked.Expression) -> Iterator[checked.Expression]:
     """Yield the parts of a value that the model stores as rows of a relation."""
-    if isinstance(value, checked.TupleValue | checked.RecordValue):
+    if isinstance(value, checked.TupleValue | checked.RecordValue | checked.UnionValue):
         yield from (row for part in value.parts for row in _rows(part))
-    elif not _is_default(value) and any(
+    elif not is_default(value) and any(
         isinstance(leaf, BoolType | OptionType | SetType) for leaf in leaves(value.type)
     ):
         yield value
 
 
 def _is_unbounded(type_: Type) -> bool:
-    return not all(isinstance(leaf, RoleType | EnumType | BoolType) for leaf in leaves(type_))
+    return not all(isinstance(part, _FINITE) for part in components(type_))
+
+
+def _needs_guard(type_: Type) -> bool:
+    """Whether a quantifier needs a guard. Sets of flat values have a sort of their own."""
+    if isinstance(type_, SetType) and is_flat(type_.element):
+        return False
+    return has_integer(type_) or has_collection(type_)
 
 
 def _numbers(bindings: Iterable[checked.Binding]) -> _Names:
@@ -139,7 +172,7 @@ class _Analysis:
             case checked.SetOf(ranges=ranges):
                 free = self._unbounded(node)
                 for one in ranges:
-                    if one.binding.number in free and has_integer(one.binding.type):
+                    if one.binding.number in free and _needs_guard(one.binding.type):
                         self._unguarded(one.binding, "and")
             case checked.Size(set=set_) if self.is_infinite(set_):
                 self.diagnostics.error(
@@ -153,7 +186,9 @@ class _Analysis:
                 self._guarded(bindings, body, node.kind == "exists")
             case checked.Comprehension(bindings=bindings, condition=condition):
                 self._guarded(bindings, condition, True)
-            case checked.Compare(left=left) if _has_integer_keys(left.type):
+            case checked.Compare(left=left, right=right) if (
+                _has_integer_keys(left.type) and variable_of(left) and variable_of(right)
+            ):
                 self.diagnostics.error(
                     Code.UNGUARDED_INTEGER,
                     "maps with integer keys can't be compared as a whole",
@@ -164,8 +199,21 @@ class _Analysis:
                 self.check(walk.expanded(node))
             case _:
                 pass
+        for part in _contents(node):
+            self.require_finite(part)
         for part in walk.parts(node):
             self.check(part)
+
+    def require_finite(self, part: checked.Expression) -> None:
+        """Report a possibly infinite set where it would become part of another value."""
+        if self.is_infinite(part):
+            self.diagnostics.error(
+                Code.UNBOUNDED_SUM,
+                "a set that may be infinite can't be part of another value",
+                part.span,
+                "restrict its elements to a stored set or a history, as in "
+                "`{x: T where sent M(x)}`",
+            )
 
     def _require(self, free: _Names, bindings: Iterable[checked.Binding], span: Span) -> None:
         for binding in bindings:
@@ -183,7 +231,7 @@ class _Analysis:
     def _guarded(
         self, bindings: tuple[checked.Binding, ...], body: checked.Expression, deciding: bool
     ) -> None:
-        integers = [binding for binding in bindings if has_integer(binding.type)]
+        integers = [binding for binding in bindings if _needs_guard(binding.type)]
         free = self._given(body, deciding, _numbers(integers))
         for binding in integers:
             if binding.number in free:
@@ -191,12 +239,25 @@ class _Analysis:
 
     def _unguarded(self, binding: checked.Binding, word: str) -> None:
         name = binding.name
+        if binding.type != INT:
+            self.diagnostics.error(
+                Code.UNGUARDED_INTEGER,
+                f"`{name}` ranges over the infinitely many values of {binding.type}",
+                binding.span,
+                f"guard it by a history, a collection or an equation: `sent M({name}) {word} …`, "
+                f"`{name} in s {word} …` or `m[k] = some {name} {word} …`"
+                + (
+                    f"; or by `is_prefix({name}, xs)`" if isinstance(binding.type, ListType) else ""
+                ),
+            )
+            return
         self.diagnostics.error(
             Code.UNGUARDED_INTEGER,
             f"`{name}` ranges over all integers",
             binding.span,
-            f"guard it by a history, set, option or equation: `sent M({name}) {word} …`, "
-            f"`{name} in s {word} …` or `m[k] = some {name} {word} …`",
+            f"guard it by a history, set, option, equation or two bounds: "
+            f"`sent M({name}) {word} …`, `{name} in s {word} …`, `m[k] = some {name} {word} …` or "
+            f"`0 <= {name} < len(xs) {word} …`",
         )
 
     # --- sets and sums ---
@@ -242,6 +303,10 @@ class _Analysis:
                 return _NONE
             case checked.SetValue(elements=()) | checked.BoolValue(value=False):
                 return _NONE
+            case checked.ListValue(elements=()) | checked.EmptyMap():
+                return _NONE
+            case checked.Length(list=inner) | checked.Slice(list=inner):
+                return self._nonzero(inner, free)
             case checked.Arithmetic(operator="*", left=left, right=right):
                 return self._nonzero(left, free) & self._nonzero(right, free)
             case checked.Arithmetic(operator="//" | "%", left=left):
@@ -257,21 +322,23 @@ class _Analysis:
                 return self._nonzero(inner, free)
             case checked.Sum() | checked.SetOf():
                 return _outside(free, _own(node.ranges), self._unbounded(node, free))
-            case checked.Lookup() if self._begins_empty(node):
+            case checked.Lookup() if self._begins_empty(node, free):
                 while isinstance(node, checked.Lookup):
                     free, node = free - self._named(node.key), node.map
                 return free
             case _:
                 return free
 
-    def _begins_empty(self, node: checked.Expression) -> bool:
+    def _begins_empty(self, node: checked.Expression, free: _Names) -> bool:
         """Whether all entries of the map that `node` reads begin at the default of their type."""
         while isinstance(node, checked.Lookup):
             node = node.map
-        if not isinstance(node, checked.Read) or node.variable.kind == "const":
+        if not isinstance(node, checked.Read):  # a map value has finitely many other entries
+            return self._has_few_values(node, free)
+        if node.variable.kind == "const":
             return False
         initial = node.variable.initial
-        return initial is None or _is_default(initial)
+        return initial is None or is_default(initial)
 
     # --- conditions ---
 
@@ -286,8 +353,10 @@ class _Analysis:
                 return self._given(operand, not truth, free)
             case checked.Logical():
                 return self._connected(node, truth, free)
-            case checked.Compare():
-                return self._compared(node, truth, free)
+            case checked.Compare() if truth:
+                return self._compared(node, truth, self._indexed(node, free))
+            case checked.Compare():  # it is also false if an index is out of range
+                return free if _has_index(node) else self._compared(node, truth, free)
             case checked.Quantified(bindings=bindings) if truth == (node.kind == "exists"):
                 inner = _numbers(b for b in bindings if _is_unbounded(b.type))
                 return _outside(free, inner, self._given(node.body, truth, free | inner))
@@ -299,6 +368,14 @@ class _Analysis:
                 return self._given(walk.expanded(node), truth, free)
             case _ if not truth:
                 return free
+            case _:
+                return self._atom(node, self._indexed(node, free))
+
+    def _atom(self, node: checked.Expression, free: _Names) -> _Names:
+        """Return what stays free if a condition without connectives is true."""
+        match node:
+            case checked.IsPrefix() if self._has_few_values(node.right, free):
+                return free - self._named(node.left)
             case checked.Member():
                 return self._in(node.element, node.set, free)
             case checked.Sent():
@@ -310,10 +387,14 @@ class _Analysis:
 
     def _connected(self, node: checked.Logical, truth: bool, free: _Names) -> _Names:
         def both(left: bool, right: bool) -> _Names:
-            return _closure(
-                free,
-                lambda rest: self._given(node.right, right, self._given(node.left, left, rest)),
-            )
+            literals = [*_conjuncts(node.left, left), *_conjuncts(node.right, right)]
+
+            def step(rest: _Names) -> _Names:
+                for literal in literals:
+                    rest = self._given(*literal, rest)
+                return self._bounded(literals, rest) if rest else rest
+
+            return _closure(free, step)
 
         if node.operator == "iff":
             return both(True, truth) | both(False, not truth)
@@ -321,6 +402,44 @@ class _Analysis:
         if truth == (node.operator == "and"):
             return both(left, truth)
         return self._given(node.left, left, free) | self._given(node.right, truth, free)
+
+    def _bounded(self, literals: list[_Literal], free: _Names) -> _Names:
+        """Return what stays free if comparisons bound some integers from both sides."""
+        lower, upper = set[int](), set[int]()
+        for node, truth in literals:
+            if (
+                isinstance(node, checked.Compare)
+                and node.operator not in ("=", "!=")
+                and node.left.type == INT
+                and (truth or not _has_index(node))
+            ):
+                ascending = node.operator.startswith("<") == truth
+                small, large = (node.left, node.right) if ascending else (node.right, node.left)
+                if self._has_few_values(small, free):
+                    lower |= self._shifted(large, free)
+                if self._has_few_values(large, free):
+                    upper |= self._shifted(small, free)
+        return free - (lower & upper)
+
+    def _shifted(self, node: checked.Expression, free: _Names) -> _Names:
+        """Return the variable `i` of `i`, `i + e`, `e + i` or `i - e`, where `e` has few values."""
+        if isinstance(node, checked.Arithmetic) and node.operator in ("+", "-"):
+            if self._has_few_values(node.right, free):
+                return self._shifted(node.left, free)
+            if node.operator == "+" and self._has_few_values(node.left, free):
+                return self._shifted(node.right, free)
+        return self._named(node)
+
+    def _indexed(self, atom: checked.Expression, free: _Names) -> _Names:
+        """Return what stays free if an atom holds, and so has its indexes in range."""
+        if isinstance(atom, checked.Element) and self._has_few_values(atom.list, free):
+            free -= self._shifted(atom.index, free)
+        if not isinstance(
+            atom, (*_BUILDERS, checked.Conditional, checked.Quantified, checked.QuantifiedIn)
+        ):
+            for part in (atom.value,) if isinstance(atom, checked.Call) else walk.parts(atom):
+                free = free if part.type == BOOL else self._indexed(part, free)
+        return free
 
     def _witnessed(self, node: checked.QuantifiedIn, truth: bool, free: _Names) -> _Names:
         element = checked.Local(node.binding, node.span)
@@ -362,10 +481,12 @@ class _Analysis:
             return node.binding.number not in free
         if isinstance(node, checked.Call):
             return self._has_few_values(node.value, free)
-        if isinstance(node, checked.Read | checked.Lookup):
+        if isinstance(node, checked.Read):
             return True
-        if isinstance(node, checked.Sum | checked.SetOf | checked.Comprehension):
-            return not any(self._mentions(part, free) for part in walk.parts(node))
+        if isinstance(node, checked.Lookup | checked.Element):
+            return self._has_few_values(walk.parts(node)[0], free)
+        if isinstance(node, _BUILDERS):  # nested calls can bind the same variable again
+            return not self._mentions(node, free - _bound_in(node))
         return not _is_unbounded(node.type) or all(
             self._has_few_values(part, free) for part in walk.parts(node)
         )
@@ -379,23 +500,75 @@ class _Analysis:
         """Return the variables that are a value, or parts of it, as they are."""
         if isinstance(node, checked.Local):
             return frozenset((node.binding.number,))
-        if isinstance(node, checked.SomeValue | checked.TupleValue | checked.RecordValue):
+        if isinstance(
+            node, checked.SomeValue | checked.TupleValue | checked.RecordValue | checked.UnionValue
+        ):
             return _NONE.union(*map(self._named, walk.parts(node)))
         return _NONE
 
 
-def _is_default(node: checked.Expression) -> bool:
+def _conjuncts(node: checked.Expression, truth: bool) -> Iterator[_Literal]:
+    """Yield conditions that together say that `node` has the value `truth`."""
     match node:
-        case checked.TupleValue(parts=parts) | checked.RecordValue(parts=parts):
-            return all(map(_is_default, parts))
-        case checked.BoolValue(value=False) | checked.SetValue(elements=()):
-            return True
+        case checked.Not():
+            yield from _conjuncts(node.operand, not truth)
+        case checked.Call():
+            yield from _conjuncts(node.value, truth)
+        case checked.CallDefinition():
+            yield from _conjuncts(walk.expanded(node), truth)
+        case checked.Logical(operator=word) if word != "iff" and truth == (word == "and"):
+            yield from _conjuncts(node.left, word != "or")
+            yield from _conjuncts(node.right, truth)
         case _:
-            return isinstance(node, checked.Zero | checked.NoneValue) or constant(node) == 0
+            yield node, truth
+
+
+def _has_index(node: checked.Expression) -> bool:
+    return any(isinstance(part, checked.Element) for part in walk.everything(node))
+
+
+def _bound_in(node: checked.Expression) -> _Names:
+    """Return the variables that are bound anywhere inside an expression."""
+    found: list[checked.Binding] = []
+    for part in walk.everything(node):
+        ranges: tuple[checked.Range | checked.QuantifiedIn, ...] = ()
+        match part:
+            case checked.Sum() | checked.SetOf():
+                ranges = part.ranges
+            case checked.ListOf() | checked.MapOf() | checked.Best():
+                ranges = (part.each,)
+            case checked.QuantifiedIn():
+                ranges = (part,)
+            case checked.Quantified() | checked.Comprehension():
+                found += part.bindings
+            case _:
+                pass
+        for one in ranges:
+            found += (one.binding, *(walk.bindings(one.parts) if one.parts else ()))
+    return _numbers(found)
+
+
+def _contents(node: checked.Expression) -> tuple[checked.Expression, ...]:
+    """Return the expressions that `node` puts inside a collection, an option or a union."""
+    match node:
+        case checked.SetValue() | checked.ListValue() | checked.SomeValue() | checked.UnionValue():
+            return walk.parts(node)
+        case checked.SetOf() | checked.ListOf():
+            return (node.element,)
+        case checked.MapOf(each=checked.Range(domain=domain)) if domain is not None:
+            return (domain, node.element)
+        case checked.Updated() | checked.Changed(operator="add"):
+            return (node.value,)
+        case checked.Member():
+            return (node.element,)
+        case checked.Compare(left=left, right=right) if isinstance(left.type, MapType):
+            return () if variable_of(left) and variable_of(right) else (left, right)
+        case _:
+            return ()
 
 
 def _holds_set(type_: Type) -> bool:
-    return any(isinstance(leaf, SetType | MapType | QuorumType) for leaf in leaves(type_))
+    return any(isinstance(part, SetType | MapType | QuorumType) for part in components(type_))
 
 
 def _has_integer_keys(type_: Type) -> bool:

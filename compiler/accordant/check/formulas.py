@@ -2,15 +2,27 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Literal, cast
 
-from accordant.check import checked
+from accordant.check import checked, lists
 from accordant.check.failure import ERROR, agree, broken
 from accordant.check.mode import Mode
 from accordant.check.operators import failure_of_type
 from accordant.check.suggestions import listing
 from accordant.check.surroundings import Surroundings
-from accordant.check.types import BOOL, QuorumType, RoleType, SetType, TupleType, Type
+from accordant.check.types import (
+    BOOL,
+    INT,
+    ListType,
+    MapType,
+    QuorumType,
+    RoleType,
+    SetType,
+    TupleType,
+    Type,
+    element_type,
+)
 from accordant.diagnostics import Code, Label
 from accordant.syntax import tree
 
@@ -43,12 +55,11 @@ def quantifier(place: Surroundings, node: tree.Quantifier) -> checked.Expression
                     else:
                         domains.append(None)
                         bindings.append(bound)
-                case tree.SetBinder(pattern=pattern, domain=domain):
-                    set_ = place.as_set(domain)
-                    domains.append(set_)
-                    element, inner = place.element(pattern, element_of(place, set_, domain))
-                    bindings.append((element,))
-                    parts[element.number] = inner
+                case tree.SetBinder():
+                    each = bind_each(place, binder)
+                    domains.append(each.domain)
+                    bindings.append((each.binding,))
+                    parts[each.binding.number] = each.parts
         body = place.asking(False).check(node.body, BOOL)
     for domain_, names in zip(reversed(domains), reversed(bindings), strict=True):
         if domain_ is None:
@@ -59,21 +70,59 @@ def quantifier(place: Surroundings, node: tree.Quantifier) -> checked.Expression
     return body
 
 
-def element_of(place: Surroundings, set_: checked.Expression, node: tree.Expression) -> Type:
-    """Return the type of the elements of a set or quorum that a quantifier goes through."""
-    match set_.type:
-        case SetType(element=element):
-            return element
-        case QuorumType(of=of):
-            return of
-        case type_:
-            if not broken(type_):
-                place.error(
-                    Code.NOT_A_SET,
-                    f"a quantifier ranges over a set, and this is of type {type_}",
-                    node.span,
+def enumerated(place: Surroundings, binder: tree.SetBinder) -> checked.Range | None:
+    """Bind `(i, x) in enumerate(xs)`: `i` ranges over the indexes, and `x` stands for `xs[i]`."""
+    match binder.pattern, binder.domain:
+        case (
+            tree.TuplePattern(parts=(tree.NamePattern(name=index), pattern)),
+            tree.CallExpression(function=tree.Name(text="enumerate"), arguments=(xs,), node=None),
+        ) if not place.is_declared("enumerate"):
+            list_, span = lists.as_list(place, xs, "`enumerate`"), binder.domain.span
+            binding = place.scope.anonymous("index", INT, index.span)
+            if index.text != "_":
+                binding = place.scope.bind(index, INT, place.diagnostics)
+            type_ = list_.type.element if isinstance(list_.type, ListType) else ERROR
+            element = checked.Element(type_, list_, checked.Local(binding, span), span)
+            if place.matched(element, pattern):
+                help_ = (
+                    f"bind a name `x`, and test `x is {pattern.span.text}` in an `if` or `where`"
                 )
-            return ERROR
+                place.error(Code.BAD_PATTERN, "this pattern must match all", pattern.span, help_)
+            return checked.Range(binding, None, lists.positions(list_, span))
+        case _:
+            return None
+
+
+def bind_each(
+    place: Surroundings, binder: tree.SetBinder, what: str = "a quantifier ranges over"
+) -> checked.Range:
+    """Bind the names of `p in s` in the present scope; `what` begins the error for a wrong `s`."""
+    if (found := enumerated(place, binder)) is not None:
+        return found
+    domain = place.as_set(binder.domain)
+    type_ = element_of(place, domain, binder.domain, what)
+    return checked.Range(*place.element(binder.pattern, type_), domain)
+
+
+def element_of(
+    place: Surroundings,
+    set_: checked.Expression,
+    node: tree.Expression,
+    what: str = "a quantifier ranges over",
+) -> Type:
+    """Return the type of the elements of a set, list or quorum."""
+    if isinstance(set_.type, SetType | ListType | QuorumType):
+        return element_type(set_.type)
+    if not broken(set_.type):
+        place.error(
+            Code.NOT_A_SET,
+            f"{what} a set or list, and this is of type {set_.type}",
+            node.span,
+            "a map has an entry for every key: iterate over a role, or keep its keys in a set"
+            if isinstance(set_.type, MapType)
+            else None,
+        )
+    return ERROR
 
 
 def _what_code_can_ask(place: Surroundings, kind: _Kind, type_: tree.TypeExpression) -> str:
@@ -89,13 +138,8 @@ def _written(type_: tree.TypeExpression) -> str:
 
 
 def _bind(place: Surroundings, binder: tree.Binder, *, quorum: bool) -> tuple[checked.Binding, ...]:
-    type_ = place.symbols.types.flat(
-        binder.type,
-        "a quantified variable" if quorum else "an element of a set",
-        option=False,
-        quorum=quorum,
-        sets=quorum,
-    )
+    what = "a quantified variable" if quorum else "an element of a set"
+    type_ = place.symbols.types.value(binder.type, what, quorum=quorum)
     return tuple(place.scope.bind(name, type_, place.diagnostics) for name in binder.names)
 
 
@@ -132,14 +176,16 @@ def sent(place: Surroundings, node: tree.SentExpression) -> checked.Expression:
             if argument is not None:
                 place.infer(argument, ERROR)
         return failure_of_type(node.span)
-    arguments = _arguments(place, node, subject)
+    wildcards: list[checked.Binding] = []
+    arguments = _arguments(replace(place, wildcards=wildcards), node, subject)
     sender = None if node.sender is None else _node(place, node.sender)
     receiver = None if node.receiver is None else _node(place, node.receiver)
     if isinstance(subject, checked.Message):
         _require_channel(place, node, subject, sender, receiver)
     else:
         _require_role(place, node, subject, sender)
-    return checked.Sent(subject, arguments, sender, receiver, node.span)
+    found = checked.Sent(subject, arguments, sender, receiver, node.span)
+    return checked.Quantified("exists", tuple(wildcards), found, node.span) if wildcards else found
 
 
 def _arguments(

@@ -1,25 +1,28 @@
-"""Generators, `e for x in s where c`, and the sets that are built from them."""
+"""Generators, `e for x in s where c`, and the sets, lists and maps that are built from them."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from accordant.check import checked, formulas
-from accordant.check.failure import ERROR, broken
+from accordant.check import checked, formulas, walk
+from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.surroundings import Surroundings
 from accordant.check.types import (
     BOOL,
     BoolType,
     EnumType,
+    ListType,
+    MapType,
     RoleType,
     SetType,
     TupleType,
     Type,
-    is_flat,
 )
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
+
+_Generated = tuple[tuple[checked.Range, ...], checked.Expression | None, checked.Expression]
 
 
 def ranges(
@@ -29,13 +32,9 @@ def ranges(
     found: list[checked.Range] = []
     for binder in binders:
         if isinstance(binder, tree.SetBinder):
-            domain = place.as_set(binder.domain)
-            type_ = formulas.element_of(place, domain, binder.domain)
-            found.append(checked.Range(*place.element(binder.pattern, type_), domain))
+            found.append(formulas.bind_each(place, binder))
             continue
-        type_ = place.symbols.types.flat(
-            binder.type, "a bound variable", option=False, quorum=False
-        )
+        type_ = place.symbols.types.value(binder.type, "a bound variable")
         enumerable = isinstance(type_, RoleType | EnumType | BoolType) or broken(type_)
         if place.mode is not Mode.FORMULA and not enumerable:
             place.error(
@@ -68,17 +67,82 @@ def set_of(
     """Return `{e for x in s where c}`."""
     if place.mode is Mode.INITIAL:
         return not_initial(place, span)
-    inner = place.asking(False)
-    with place.scope.nested():
-        bound = ranges(inner, generator.binders)
-        where = None if generator.condition is None else inner.check(generator.condition, BOOL)
-        element = inner.infer(
-            generator.element, hint.element if isinstance(hint, SetType) else None
-        )
-    if not is_flat(element.type) and not broken(element.type):
-        message = f"an element of a set can't be of type {element.type}"
-        return place.error(Code.UNSUPPORTED_TYPE, message, element.span)
+    wanted = hint.element if isinstance(hint, SetType) else None
+    bound, where, element = _generated(place, generator, wanted)
     return checked.SetOf(SetType(element.type), bound, where, element, span)
+
+
+def list_of(
+    place: Surroundings, generator: tree.Generator, span: Span, hint: Type | None
+) -> checked.Expression:
+    """Return `[e for x in xs where c]`."""
+    if place.mode is Mode.INITIAL:
+        return not_initial(place, span)
+    wanted = hint.element if isinstance(hint, ListType) else None
+    (each, *others), where, element = _generated(place, generator, wanted)
+    domain = each.domain
+    if others:
+        help_ = "for a set, write `{e for x in xs for y in ys}`; join lists with `+`"
+        return place.error(Code.UNSUPPORTED_TYPE, "a list is built with one `for`", span, help_)
+    if broken(each.binding.type):
+        return failure(span)
+    if domain is None or not (
+        isinstance(domain.type, ListType) or isinstance(domain, checked.Interval)
+    ):
+        return place.error(
+            Code.UNSUPPORTED_TYPE,
+            "a list is built from a list or a `range`, and this has no order",
+            generator.binders[0].span,
+            f"build a set instead: `{{{generator.span.text}}}`",
+        )
+    return checked.ListOf(ListType(element.type), each, where, element, span)
+
+
+def map_of(place: Surroundings, node: tree.MapBuilder, hint: Type | None) -> checked.Expression:
+    """Return `{k: e for k in s where c}`."""
+    if place.mode is Mode.INITIAL:
+        return not_initial(place, node.span)
+    wanted = hint.value if isinstance(hint, MapType) else None
+    with place.scope.nested():
+        (each, *others), where, element = _in_scope(place.asking(False), node.generator, wanted)
+        key = place.infer(node.key)
+    if broken(key.type):
+        return failure(node.span)
+    if others or not _is_whole(key, each):
+        return place.error(
+            Code.UNSUPPORTED_TYPE,
+            "the key must be the variable of the only `for`, or two entries could share a key",
+            node.key.span,
+            "write `{k: e for k in s}`, where `s` is the set of keys",
+        )
+    if each.domain is None:
+        if not isinstance(key.type, RoleType | EnumType):
+            message = f"a map can't be built from all values of {key.type}"
+            help_ = "iterate over a set of keys: `{k: e for k in s}`"
+            return place.error(Code.UNSUPPORTED_TYPE, message, node.span, help_)
+        each = checked.Range(each.binding, None, checked.Every(SetType(key.type), node.span))
+    type_ = place.symbols.types.map_of(each.binding.type, element.type, node.span, "an expression")
+    return checked.MapOf(type_, each, where, element, node.span)
+
+
+def _is_whole(key: checked.Expression, each: checked.Range) -> bool:
+    """Whether an expression is the element of a range: its name, or its pattern written again."""
+    if isinstance(key, checked.TupleValue) and each.parts is not None:
+        names = tuple(checked.Local(binding, key.span) for binding in walk.bindings(each.parts))
+        return key.type == each.binding.type and key.parts == names
+    return key == checked.Local(each.binding, key.span)
+
+
+def _in_scope(place: Surroundings, generator: tree.Generator, hint: Type | None) -> _Generated:
+    bound = ranges(place, generator.binders)
+    where = None if generator.condition is None else place.matching(generator.condition)
+    return bound, where, place.infer(generator.element, hint)
+
+
+def _generated(place: Surroundings, generator: tree.Generator, hint: Type | None) -> _Generated:
+    """Return the ranges, the condition and the element of a generator."""
+    with place.scope.nested():
+        return _in_scope(place.asking(False), generator, hint)
 
 
 def comprehension(place: Surroundings, node: tree.Comprehension) -> checked.Expression:
@@ -87,6 +151,11 @@ def comprehension(place: Surroundings, node: tree.Comprehension) -> checked.Expr
         return formulas.comprehension(place, node)
     if place.mode is Mode.INITIAL:
         return not_initial(place, node.span)
+    for binder in node.binders:
+        with place.scope.nested():
+            if isinstance(binder, tree.SetBinder) and formulas.enumerated(place, binder):
+                help_ = f"write `{{{binder.pattern.span.text} for {binder.span.text} where …}}`"
+                return place.error(Code.NOT_A_SET, "`enumerate` is not a set", binder.span, help_)
     inner = place.asking(False)
     with place.scope.nested():
         bound = ranges(inner, node.binders)

@@ -27,6 +27,7 @@ _Importable: TypeAlias = (
     | tree.CounterDeclaration
     | tree.EnumDeclaration
     | tree.RecordDeclaration
+    | tree.UnionDeclaration
     | tree.FunctionDeclaration
     | tree.DefinitionDeclaration
 )
@@ -73,8 +74,9 @@ def imported(source: Source) -> tuple[Source, ...]:
 
 
 def _names(declaration: _Importable) -> list[str]:
-    members = declaration.members if isinstance(declaration, tree.EnumDeclaration) else ()
-    return [name.text for name in (declaration.name, *members)]
+    if isinstance(declaration, tree.EnumDeclaration | tree.UnionDeclaration):
+        return [name.text for name in (declaration.name, *declaration.members)]
+    return [declaration.name.text]
 
 
 def _needed(offered: Sequence[_Importable], names: Iterable[str]) -> list[_Importable]:

@@ -14,7 +14,7 @@ from itertools import combinations
 from typing import TypeAlias, assert_never
 
 from accordant.check import checked, walk
-from accordant.check.types import INT
+from accordant.check.types import INT, ListType
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 
 
@@ -79,8 +79,12 @@ def _loop(loop: checked.For, diagnostics: Diagnostics) -> None:
     for statement in walk.all_statements(loop.body):
         for expression in walk.own_expressions(statement):
             reads += _reads(expression)
+    repeats = any(  # a list may have an element twice, and two iterations then share an entry
+        isinstance(statement, checked.For) and isinstance(statement.domain.type, ListType)
+        for statement in walk.all_statements((loop,))
+    )
     for read, span in reads:
-        _read_is_own(read, span, by_variable, diagnostics)
+        _read_is_own(read, span, by_variable, repeats, diagnostics)
     _reads_come_first(
         loop.body, [write.statement for write in writes if write.own], {}, diagnostics
     )
@@ -184,6 +188,9 @@ def _writes(
                         statement.span,
                         "iterations run in parallel: add the total once, with `sum(e for x in s)`"
                         if statement.value.type == INT
+                        else "iterations run in parallel: build the list once, with "
+                        "`[e for x in xs where c]`"
+                        if isinstance(statement.value.type, ListType)
                         else "iterations run in parallel: assign the entry of a map whose key "
                         "contains the loop variables, or add to a set",
                     )
@@ -264,7 +271,7 @@ def _reads(expression: checked.Expression) -> list[tuple[checked.Expression, Spa
                 inner += _reads(root.key)
                 root = root.map
             here: list[tuple[checked.Expression, Span]] = [(expression, expression.span)]
-            return here + inner if isinstance(root, checked.Read) else inner
+            return (here if isinstance(root, checked.Read) else _reads(root)) + inner
         case checked.Call(value=value):
             return [(read, expression.span) for read, _ in _reads(value)]
         case checked.CallDefinition(definition=definition, arguments=arguments):
@@ -278,6 +285,7 @@ def _read_is_own(
     read: checked.Expression,
     span: Span,
     writes: dict[tuple[object, str], list[_Write]],
+    repeats: bool,
     diagnostics: Diagnostics,
 ) -> None:
     """Report a read of what another round writes."""
@@ -286,13 +294,16 @@ def _read_is_own(
         return
     role, name, keys = entry
     for write in writes.get((role, name), ()):
-        if write.own and write.statement.keys == keys:
+        own = write.own and write.statement.keys == keys
+        if own and not repeats:
             continue
         _report(
             diagnostics,
             f"an iteration of this loop would read `{name}` while another writes it",
             span,
-            "iterations run in parallel: read it before the loop, with `let`",
+            "a list may repeat an element: iterate over `set(xs)`, and count with `sum`"
+            if own
+            else "iterations run in parallel: read it before the loop, with `let`",
             Label(write.statement.span, "written here"),
         )
         return

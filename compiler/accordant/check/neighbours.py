@@ -53,6 +53,8 @@ def _visit(node: checked.Expression, computed: bool, diagnostics: Diagnostics) -
             | checked.Comprehension()
             | checked.Sum()
             | checked.SetOf()
+            | checked.ListOf()
+            | checked.MapOf()
         ):
             for part in walk.parts(node):
                 _visit(part, False, diagnostics)

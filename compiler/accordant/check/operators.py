@@ -5,15 +5,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import cast
 
-from accordant.check import bounds, checked, integers, sets
+from accordant.check import bounds, checked, integers, lists, maps, patterns, sets
 from accordant.check.failure import ERROR, agree, broken
-from accordant.check.mentions import mentions
 from accordant.check.mode import Mode
 from accordant.check.surroundings import Surroundings
 from accordant.check.types import (
     BOOL,
     INT,
     EnumType,
+    ListType,
     MapType,
     OpaqueType,
     OptionType,
@@ -22,6 +22,7 @@ from accordant.check.types import (
     RoleType,
     SetType,
     Type,
+    UnionType,
     has_order,
 )
 from accordant.diagnostics import Code, Label, Span
@@ -41,7 +42,11 @@ def operation(
             return checked.Not(place.check(operand, BOOL), node.span)
         case tree.UnaryExpression(operand=operand):
             return integers.negated(place.check(operand, INT), node)
-        case tree.BinaryExpression(operator="and" | "or" | "implies" | "iff" as operator):
+        case tree.BinaryExpression(operator="and" | "implies" as operator):
+            with place.scope.nested():
+                left, right = place.matching(node.left), place.check(node.right, BOOL)
+            return checked.Logical(operator, left, right, node.span)
+        case tree.BinaryExpression(operator="or" | "iff" as operator):
             return checked.Logical(
                 operator,
                 place.check(node.left, BOOL),
@@ -76,7 +81,7 @@ def _comparison(place: Surroundings, node: tree.BinaryExpression) -> checked.Exp
         help_ = None
         if OptionType(left.type) == right.type or OptionType(right.type) == left.type:
             help_ = "compare with `some …`"
-        elif isinstance(right.type, SetType) and agree(right.type.element, left.type):
+        elif isinstance(right.type, SetType | ListType) and agree(right.type.element, left.type):
             help_ = "write `in` for membership"
         return place.error(
             Code.TYPE_MISMATCH,
@@ -92,19 +97,23 @@ def _comparison(place: Surroundings, node: tree.BinaryExpression) -> checked.Exp
             Code.NOT_ORDERED,
             f"`{operator}` needs values of an ordered type, and these are of type {left.type}",
             node.operator_span,
-            ORDERS,
+            "write `is_prefix(xs, ys)`, or compare `len(xs)`"
+            if isinstance(left.type, ListType)
+            else "compare the entries: `forall k in s: a[k] <= b[k]`"
+            if isinstance(left.type, MapType)
+            else ORDERS,
             labels,
         )
-    if isinstance(left.type, MapType) and place.mode is not Mode.FORMULA:
-        return place.error(
-            Code.NOT_EXECUTABLE,
-            "code can't compare whole maps, which have an entry for every key",
-            node.span,
-            "compare the entries that matter, `m[k]`",
-        )
-    if place.mode is Mode.FORMULA:
-        return bounds.compared(operator, left, right, node.span)
-    return checked.Compare(operator, left, right, node.span)
+    if isinstance(left.type, ListType) and not any(
+        isinstance(s, checked.Best) for s in (left, right)
+    ):
+        return lists.as_prefix(checked.Compare(operator, left, right, node.span))
+    if place.mode is not Mode.FORMULA:
+        return checked.Compare(operator, left, right, node.span)
+    if maps.variable_of(left) is None or maps.variable_of(right) is None:
+        maps.require_whole(place, left)  # two map variables are compared entry by entry instead
+        maps.require_whole(place, right)
+    return bounds.compared(operator, left, right, node.span)
 
 
 def _state_compared(
@@ -141,9 +150,14 @@ def failure_of_type(span: Span) -> checked.Expression:
 
 
 def _member(place: Surroundings, node: tree.BinaryExpression) -> checked.Expression:
+    literal = isinstance(node.right, tree.SetExpression | tree.ListExpression)
+    if literal and place.needs_context(node.right) and not place.needs_context(node.left):
+        kind = SetType if isinstance(node.right, tree.SetExpression) else ListType
+        value = place.infer(node.left)
+        return checked.Member(value, place.check(node.right, kind(value.type)), node.span)
     set_ = place.as_set(node.right)
     match set_.type:
-        case SetType(element=element):
+        case SetType(element=element) | ListType(element=element):
             pass
         case QuorumType(of=of):
             element = of
@@ -153,8 +167,12 @@ def _member(place: Surroundings, node: tree.BinaryExpression) -> checked.Express
                 return failure_of_type(node.span)
             return place.error(
                 Code.NOT_A_SET,
-                f"`in` needs a set on its right, and this is of type {set_.type}",
+                f"`in` needs a set or list on its right, and this is of type {set_.type}",
                 node.right.span,
+                "a map has an entry for every key: make its values options, and test "
+                f"`{node.right.span.text}[{node.left.span.text}] is some`"
+                if isinstance(set_.type, MapType)
+                else None,
             )
     return checked.Member(place.check(node.left, element), set_, node.span)
 
@@ -175,6 +193,7 @@ def _includes(place: Surroundings, node: tree.BinaryExpression) -> checked.Expre
             Code.NOT_A_SET,
             f"`includes` needs a set on its left, and this is of type {set_.type}",
             node.left.span,
+            f"write `set({node.left.span.text})`" if isinstance(set_.type, ListType) else None,
         )
     if quorum is None:
         return failure_of_type(node.span)
@@ -202,33 +221,22 @@ def option(place: Surroundings, node: tree.Expression) -> checked.Expression:
 
 
 def test(place: Surroundings, node: tree.IsExpression) -> checked.Expression:
-    """Return `e is some`, `e is none` or `n is State`; a match may not stand here."""
+    """Return `e is p` or `n is State`; the names in `p` become aliases in the present scope."""
     match node.pattern:
-        case tree.SomePattern(content=None):
-            return checked.IsSome(option(place, node.subject), node.span)
-        case tree.SomePattern(content=content):
-            option(place, node.subject)
-            place.scope.forgiven.update(mentions(content))
-            if place.mode is Mode.FORMULA:
-                known = all(place.scope.find(name) is not None for name in mentions(content))
-                return place.error(
-                    Code.CODE_IN_FORMULA,
-                    "a formula can't bind names with `is some`",
-                    node.span,
-                    f"write `= {node.pattern.span.text}`"
-                    if known
-                    else "write `exists x: T: e = some x and …`",
-                )
-            return place.error(
-                Code.PATTERN_NOT_ALLOWED,
-                "`is some` can bind names only in a condition, alone or as an operand of `and`",
-                node.span,
-                "move it into an `if` or `when`, or test without names: `e is some`",
-            )
-        case tree.NonePattern():
-            return checked.Not(checked.IsSome(option(place, node.subject), node.span), node.span)
         case tree.StateName(name=name):
             return _in_state(place, node, name)
+        case tree.SomePattern(content=tree.NamePattern(name=name)) if place.scope.find(name.text):
+            option(place, node.subject)
+            return place.error(
+                Code.SHADOWED_NAME,
+                f"a pattern binds new names, and `{name.text}` is already bound",
+                name.span,
+                f"write `= {node.pattern.span.text}`",
+            )
+        case tree.SomePattern() | tree.NonePattern():
+            return patterns.test(place, option(place, node.subject), node.pattern, node.span)
+        case pattern:
+            return patterns.test(place, place.infer(node.subject), pattern, node.span)
 
 
 def _in_state(place: Surroundings, node: tree.IsExpression, name: tree.Name) -> checked.Expression:
@@ -248,6 +256,12 @@ def _in_state(place: Surroundings, node: tree.IsExpression, name: tree.Name) -> 
     subject = place.infer(node.subject)
     if broken(subject.type):
         return failure_of_type(node.span)
+    if isinstance(subject.type, EnumType | UnionType):
+        type_ = subject.type
+        if name.text in (type_.members if isinstance(type_, EnumType) else map(str, type_.cases)):
+            return patterns.test(place, subject, tree.NamePattern(name, name.span), node.span)
+        patterns.unknown(place, name, type_)
+        return failure_of_type(node.span)
     if not isinstance(subject.type, RoleType):
         return place.error(
             Code.TYPE_MISMATCH,
@@ -255,6 +269,8 @@ def _in_state(place: Surroundings, node: tree.IsExpression, name: tree.Name) -> 
             node.subject.span,
             f"write `{node.subject.span.text} includes {name.text}`"
             if isinstance(place.symbols.declarations.names.get(name.text), tree.QuorumDeclaration)
+            else f"it is an option: write `is some {name.text}`"
+            if isinstance(subject.type, OptionType)
             else f"to compare values, write `= {name.text}`",
         )
     if place.symbols.is_phase(subject.type, name.text):

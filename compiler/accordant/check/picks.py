@@ -6,12 +6,11 @@ the least value above the bounds, which is why the condition has a fixed shape t
 
 from __future__ import annotations
 
-from accordant.check import checked
+from accordant.check import checked, formulas
 from accordant.check.expressions import Expressions
-from accordant.check.failure import ERROR, broken
 from accordant.check.mentions import names
 from accordant.check.numerals import above
-from accordant.check.types import BOOL, EnumType, OrderedType, RoleType, SetType, Type
+from accordant.check.types import EnumType, OrderedType, RoleType
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 
@@ -41,19 +40,11 @@ def pick(code: Expressions, node: tree.Pick) -> checked.Statement | None:
 
 
 def _from_set(code: Expressions, node: tree.Pick) -> checked.Statement:
-    domain = code.as_set(node.domain)
-    element: Type = ERROR
-    if isinstance(domain.type, SetType):
-        element = domain.type.element
-    elif not broken(domain.type):
-        code.error(
-            Code.NOT_A_SET,
-            f"`pick` takes an element of a set, and this is of type {domain.type}",
-            node.domain.span,
-        )
-    binding, parts = code.element(node.pattern, element)
-    condition = None if node.condition is None else code.check(node.condition, BOOL)
-    return checked.PickFrom(binding, parts, domain, condition, node.span)
+    binder = tree.SetBinder(node.pattern, node.domain, node.span)
+    each = formulas.bind_each(code, binder, "`pick` takes an element of")
+    assert each.domain is not None
+    condition = None if node.condition is None else code.matching(node.condition)
+    return checked.PickFrom(each.binding, each.parts, each.domain, condition, node.span)
 
 
 def _above(code: Expressions, node: tree.Pick, type_: OrderedType) -> checked.Statement | None:

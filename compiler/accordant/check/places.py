@@ -35,8 +35,15 @@ def place_of(code: Expressions, target: tree.Expression) -> Place | None:
             return _entry(code, target)
         case tree.FieldExpression():
             return _field(code, target)
+        case tree.SliceExpression(subject=subject, start=start, stop=stop):
+            xs = subject.span.text
+            before = "" if start is None else f"{xs}[:{start.span.text}] + "
+            after = "" if stop is None else f" + {xs}[{stop.span.text}:]"
+            _refuse(code, target, "a slice can't be assigned", f"write `{xs} := {before}…{after}`")
+            return None
         case _:
-            _refuse(code, target, "only a variable, a map entry or a field can be assigned", None)
+            message = "only a variable, or an entry, element or field of one, can be assigned"
+            _refuse(code, target, message, None)
             return None
 
 
@@ -115,7 +122,7 @@ def _entry(code: Expressions, target: tree.IndexExpression) -> Place | None:
         if not broken(outer.type):
             code.error(
                 Code.NOT_A_MAP,
-                f"only a map has entries, and this is of type {outer.type}",
+                f"only a map or list can be indexed, and this is of type {outer.type}",
                 target.subject.span,
             )
         return None

@@ -44,6 +44,7 @@ from accordant.check.types import (
     RoleType,
     SetType,
     Type,
+    UnionType,
     has_default,
 )
 from accordant.check.unused import report_unused
@@ -85,8 +86,8 @@ def survey(
     found = unresolved if unresolved.has_errors else final.diagnostics  # others follow from these
     final.declarations.files = resolved.files
     result = replace(result, imports=tuple(resolved.files))
-    if not found.has_errors and uses_integers(result):
-        result = replace(result, integers=True)
+    if not found.has_errors:
+        result = replace(result, integers=uses_integers(result))
         check_finiteness(result, found)
     diagnostics.items.extend(found.sorted())
     if found.has_errors:
@@ -185,6 +186,7 @@ class _ProtocolCheck:
             scenarios=tuple(found for found in scenarios if found is not None),
             byzantine=tuple(found for found in byzantine if found is not None),
             assumptions=tuple(p for p in properties if p.kind == "assume"),
+            unions=tuple(t for t in named if isinstance(t, UnionType)),
         )
         del self.symbols.definition, self.symbols.routine  # cycles would wait for the collector
         return result
@@ -209,7 +211,8 @@ class _ProtocolCheck:
                 | tree.OpaqueDeclaration
                 | tree.OrderedDeclaration
                 | tree.CounterDeclaration
-                | tree.RecordDeclaration,
+                | tree.RecordDeclaration
+                | tree.UnionDeclaration,
             )
         )
 
@@ -240,7 +243,7 @@ class _ProtocolCheck:
             fields = symbols.types.fields(d.fields, "a question", compound=False)
             result: Type = ERROR
             if d.result is not None:
-                result = symbols.types.flat(d.result, "an answer", option=False, quorum=False)
+                result = symbols.types.value(d.result, "an answer", collections=False)
             name = d.name.text
             symbols.questions[name] = checked.Question(name, fields, result, d.doc, d.span)
 

@@ -1,8 +1,6 @@
 """Types as written to types as meant, and which types may stand where.
 
-Every variable must be a bundle of first-order functions and relations (see `types`), so the
-contents of options and sets and the keys of maps are flat, and a map stands only as a variable
-or as the value of another map.
+Types nest freely; `types` lists the limits that are enforced here.
 """
 
 from __future__ import annotations
@@ -19,6 +17,7 @@ from accordant.check.types import (
     INT,
     Counted,
     EnumType,
+    ListType,
     MapType,
     OpaqueType,
     OptionType,
@@ -29,19 +28,24 @@ from accordant.check.types import (
     SetType,
     TupleType,
     Type,
-    is_flat,
+    UnionType,
+    components,
+    has_collection,
+    has_default,
 )
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
 
 _TEXT_WORDS = frozenset(("string", "str", "text", "bytes", "char", "uuid"))
 _NUMBER_WORDS = {"integer", "nat", "number", "Int", "Nat", "Integer"}
+_COLLECTIONS = {"list": "list T", "dict": "map K to V"}
 _TYPE_DECLARATIONS = (
     tree.OpaqueDeclaration,
     tree.OrderedDeclaration,
     tree.CounterDeclaration,
     tree.EnumDeclaration,
     tree.RecordDeclaration,
+    tree.UnionDeclaration,
     tree.QuorumDeclaration,
     tree.RoleDeclaration,
 )
@@ -54,7 +58,7 @@ class Types:
         self.declarations = declarations
         self.diagnostics = diagnostics
         self._named: dict[str, Type] = {}
-        self._open: list[str] = []  # records whose fields are being resolved
+        self._open: list[str] = []  # records and unions whose fields are being resolved
 
     def is_type(self, name: str) -> bool:
         """Whether `name` names a type."""
@@ -92,8 +96,12 @@ class Types:
                 resolved = (
                     ERROR if counted is None else QuorumType(name.text, counted, declaration.span)
                 )
-            case tree.RecordDeclaration():
-                resolved = self._record(declaration, name)
+            case tree.RecordDeclaration() | tree.UnionDeclaration() if name.text in self._open:
+                resolved = self._recursive(declaration, name)
+            case tree.RecordDeclaration() | tree.UnionDeclaration():
+                self._open.append(name.text)
+                resolved = self._compound(declaration)
+                self._open.pop()
             case None:
                 return self._unknown_type(name)
             case _:
@@ -119,6 +127,7 @@ class Types:
                 tree.OrderedDeclaration()
                 | tree.CounterDeclaration()
                 | tree.RecordDeclaration()
+                | tree.UnionDeclaration()
                 | tree.QuorumDeclaration()
             ):
                 self.declarations.note(name)
@@ -136,23 +145,29 @@ class Types:
                 names = self.declarations.names.items()
                 return self.role(name, [n for n, d in names if isinstance(d, things)])
 
-    def _record(self, declaration: tree.RecordDeclaration, use: tree.Name) -> Type:
-        name = declaration.name.text
-        if name in self._open:
-            self.diagnostics.error(
-                Code.CIRCULAR_DEFINITION,
-                f"record `{name}` contains itself",
-                use.span,
-                help="a record has a fixed size; keep the parts in a map and refer to them by key",
-                labels=(Label(declaration.name.span, "declared here"),),
-            )
-            return ERROR
-        self._open.append(name)
-        fields = tuple(
-            (f.name.text, self.resolve(f.type, inside="a record")) for f in declaration.fields
+    def _recursive(
+        self, declaration: tree.RecordDeclaration | tree.UnionDeclaration, use: tree.Name
+    ) -> Type:
+        noun = "record" if isinstance(declaration, tree.RecordDeclaration) else "union"
+        self.diagnostics.error(
+            Code.CIRCULAR_DEFINITION,
+            f"{noun} `{use.text}` contains itself",
+            use.span,
+            help="types can't be recursive: keep the parts in a list or map, and refer to them by "
+            "index or key",
+            labels=(Label(declaration.name.span, "declared here"),),
         )
-        self._open.pop()
-        return RecordType(name, fields, declaration.span)
+        return ERROR
+
+    def _compound(self, declaration: tree.RecordDeclaration | tree.UnionDeclaration) -> Type:
+        if isinstance(declaration, tree.RecordDeclaration):
+            return self._record(declaration, "a record")
+        cases = tuple(self._record(case, "a union") for case in declaration.cases)
+        return UnionType(declaration.name.text, cases, declaration.span)
+
+    def _record(self, declaration: tree.RecordDeclaration, inside: str) -> RecordType:
+        fields = tuple((f.name.text, self.resolve(f.type, inside)) for f in declaration.fields)
+        return RecordType(declaration.name.text, fields, declaration.span)
 
     def _unknown_type(self, name: tree.Name) -> Type:
         known = [n for n, d in self.declarations.names.items() if isinstance(d, _TYPE_DECLARATIONS)]
@@ -160,6 +175,8 @@ class Types:
         help_ = suggest(name.text, ["bool", "int", *known])
         if name.text in _NUMBER_WORDS:
             help_ = "write `int`"
+        elif name.text.lower() in _COLLECTIONS:
+            help_ = f"write `{_COLLECTIONS[name.text.lower()]}`"
         elif name.text.lower() in _TEXT_WORDS and help_ is None:
             help_ = (
                 "there is no string type: declare `opaque Name` for values that are only "
@@ -228,42 +245,52 @@ class Types:
         return None
 
     def resolve(self, expression: tree.TypeExpression, inside: str | None = None) -> Type:
-        """Return the type as meant; `inside` names what a map here would be wrongly part of."""
+        """Return the type as meant; `inside` names what it is part of, unless it is a variable."""
         match expression:
             case tree.NamedType(name=name):
                 return self.named(name)
             case tree.OptionType(content=content):
-                return OptionType(self._flat_part(content, "the content of an option"))
+                return self.option_of(self.resolve(content, "an option"), content.span)
             case tree.SetType(element=element):
-                return SetType(self._flat_part(element, "an element of a set"))
+                return SetType(self.resolve(element, "a set"))
+            case tree.ListType(element=element):
+                return ListType(self.resolve(element, "a list"))
             case tree.MapType(key=key, value=value):
-                if inside is not None:
-                    self.unsupported(
-                        f"a map can't be part of {inside}",
-                        expression.span,
-                        f"write a field for the key and one for the value, `key: {key.span.text}, "
-                        f"value: {value.span.text}`, and send what has changed, entry by entry"
-                        if inside.startswith("a field of a")
-                        else "a map is a variable, or the value of another map",
-                    )
-                    return ERROR
-                return MapType(self._flat_part(key, "the key of a map"), self.resolve(value))
+                key_type, value_type = self.resolve(key, "a key"), self.resolve(value, inside)
+                return self.map_of(key_type, value_type, expression.span, inside)
             case tree.TupleType(parts=parts):
                 return TupleType(tuple(self.resolve(part, "a tuple") for part in parts))
             case _:
                 assert_never(expression)
 
-    def _flat_part(self, expression: tree.TypeExpression, what: str) -> Type:
-        found = self.resolve(expression, what)
-        if broken(found) or is_flat(found):
-            return found
-        self.unsupported(
-            f"{what} can't be of type {found}",
-            expression.span,
-            "it must be made of bool, int, enums, roles, opaque and ordered types, counters, "
-            "or records and tuples of these",
-        )
-        return ERROR
+    def option_of(self, content: Type, span: Span) -> OptionType:
+        """Return `option content`; `none` and `some none` would be one value at run time."""
+        if isinstance(content, OptionType) and not broken(content):
+            self.unsupported(
+                f"the content of an option can't be of type {content}",
+                span,
+                f"name the cases: `union Slot: Unknown, Empty, Full(value: {content.content})`",
+            )
+            return OptionType(ERROR)
+        return OptionType(content)
+
+    def map_of(self, key: Type, value: Type, span: Span, inside: str | None) -> MapType:
+        """Return `map key to value`; `inside` names what it is part of, unless it is a variable."""
+        if has_collection(key) and not broken(key):
+            self.unsupported(
+                f"the key of a map can't be of type {key}",
+                span,
+                f"a key holds no list, set or map: keep pairs instead, `set ({key}, {value})`",
+            )
+            key = ERROR
+        if inside is not None and not has_default(value) and not broken(value):
+            self.unsupported(
+                f"a map in {inside} needs a value for missing keys, and {value} has no default",
+                span,
+                f"use `map {key} to option {value}`",
+            )
+            value = ERROR
+        return MapType(key, value)
 
     def unsupported(self, message: str, span: Span, help_: str | None = None) -> None:
         """Report a type that can't stand where it does."""
@@ -281,42 +308,24 @@ class Types:
             return ERROR
         return found
 
-    def flat(
+    def value(
         self,
         expression: tree.TypeExpression,
         what: str,
         *,
-        option: bool,
-        quorum: bool,
-        sets: bool = False,
+        collections: bool = True,
+        quorum: bool = False,
     ) -> Type:
-        """Return a type that must be flat, or an option or set if `option` or `sets` allows it."""
+        """Return the type of `what`, with collections and quorums only where they are allowed."""
         found = self.resolve(expression, what)
         if broken(found):
             return ERROR
-        allowed = (
-            is_flat(found)
-            or (option and isinstance(found, OptionType))
-            or (sets and isinstance(found, SetType))
-        )
-        if not allowed:
-            choices = "flat"
-            if option and sets:
-                choices = "flat, an option of a flat type or a set of a flat type"
-            elif sets:
-                choices = "flat or a set of a flat type"
-            excluded = ["maps"] if sets else ["sets", "maps"]
-            excluded += [] if option else ["options"]
-            help_ = f"it must be {choices}: no {' or '.join(excluded)}"
-            if option and isinstance(found, RecordType):
-                fields = ", ".join(f"{name}: {type_}" for name, type_ in found.fields)
-                help_ = (
-                    f"a record in it can't contain an option or a set: use its fields, `{fields}`"
-                )
+        if not collections and has_collection(found):
             self.unsupported(
                 f"{what} can't be of type {found}",
                 expression.span,
-                help_,
+                "timers and questions hold no list, set or map: use one element or its index; the "
+                "application can send a collection in a `request`",
             )
             return ERROR
         if not quorum and mentions_quorum(found):
@@ -333,15 +342,11 @@ class Types:
     ) -> tuple[checked.Field, ...]:
         """Return the fields of a message, request, output, question or timer.
 
-        `compound`: they may be options and sets.
+        `compound`: they may hold lists, sets and maps.
         """
         return tuple(
             checked.Field(
-                p.name.text,
-                self.flat(
-                    p.type, f"a field of {what}", option=compound, quorum=False, sets=compound
-                ),
-                p.span,
+                p.name.text, self.value(p.type, f"a field of {what}", collections=compound), p.span
             )
             for p in parameters
         )
@@ -349,18 +354,4 @@ class Types:
 
 def mentions_quorum(type_: Type) -> bool:
     """Whether a quorum type occurs in `type_`."""
-    match type_:
-        case QuorumType():
-            return True
-        case OptionType(content=content):
-            return mentions_quorum(content)
-        case SetType(element=element):
-            return mentions_quorum(element)
-        case MapType(key=key, value=value):
-            return mentions_quorum(key) or mentions_quorum(value)
-        case TupleType(parts=parts):
-            return any(mentions_quorum(part) for part in parts)
-        case RecordType(fields=fields):
-            return any(mentions_quorum(field_type) for _, field_type in fields)
-        case _:
-            return False
+    return any(isinstance(part, QuorumType) for part in components(type_))

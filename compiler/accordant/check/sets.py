@@ -5,10 +5,10 @@ Behind the operator stands an element or another set, whose type tells them apar
 
 from __future__ import annotations
 
-from accordant.check import checked, integers, numerals
+from accordant.check import checked, integers, lists, numerals
 from accordant.check.failure import ERROR, agree, broken, failure
 from accordant.check.surroundings import Surroundings
-from accordant.check.types import INT, OrderedType, SetType, Type
+from accordant.check.types import INT, ListType, MapType, OrderedType, SetType, Type
 from accordant.diagnostics import Code
 from accordant.syntax import tree
 
@@ -16,13 +16,17 @@ from accordant.syntax import tree
 def changed(
     place: Surroundings, node: tree.BinaryExpression, hint: Type | None
 ) -> checked.Expression:
-    """Return `a + b` or `a - b`, of sets, integers or a counter."""
+    """Return `a + b` or `a - b`, of sets, lists, integers or a counter."""
     if isinstance(node.left, tree.SetExpression) and not isinstance(hint, SetType):
         hint = place.glance(node.right).type if place.needs_context(node.left) else None
-    passed = isinstance(hint, SetType) or (
+    if isinstance(node.left, tree.ListExpression) and not isinstance(hint, ListType):
+        hint = place.glance(node.right).type if place.needs_context(node.left) else None
+    passed = isinstance(hint, SetType | ListType) or (
         isinstance(hint, OrderedType) and not place.is_number(node.left)
     )
     left = place.infer(node.left, hint if passed else None)
+    if isinstance(left.type, ListType):
+        return lists.joined(place, node, left)
     if not isinstance(left.type, SetType):
         return _of_numbers(place, node, left)
     change = change_of(place, node.operator, node.right, left.type)
@@ -38,6 +42,10 @@ def _of_numbers(
     right = place.infer(node.right, ERROR if broken(left.type) else INT)
     if isinstance(right.type, SetType):
         return _no_set(place, node, left.type, right.type)
+    if isinstance(right.type, ListType) and node.operator == "+":
+        if not broken(left.type):
+            place.mismatch(node.left, left, right.type)
+        return failure(node.span)
     if left.type == right.type == INT:
         return integers.added(left, node.operator, right, node.span)
     adds = node.operator == "+"
@@ -55,13 +63,18 @@ def change_of(
     of_element: checked.Change = "add" if operator.startswith("+") else "remove"
     of_set: checked.Change = "union" if operator.startswith("+") else "difference"
     if isinstance(node, tree.SetExpression | tree.Comprehension | tree.SetBuilder):
+        nested = isinstance(type_.element, SetType | MapType)
+        if nested and not place.fits(node, type_) and place.fits(node, type_.element):
+            return of_element, place.check(node, type_.element)
         return of_set, place.check(node, type_)
     whole = isinstance(node, tree.NameExpression) and node.name.text == str(type_.element)
     value = place.infer(node, type_ if whole else type_.element)
     if value.type == type_:
         return of_set, value
     if not agree(value.type, type_.element):
-        place.mismatch(node, value, type_.element)
+        place.mismatch(
+            node, value, type_ if value.type == ListType(type_.element) else type_.element
+        )
         return None
     return of_element, value
 

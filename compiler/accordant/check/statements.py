@@ -5,14 +5,24 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import assert_never
 
-from accordant.check import assignments, calls, checked, clears, picks
+from accordant.check import assignments, calls, checked, clears, exhaustive, formulas, picks, walk
 from accordant.check.expressions import Expressions
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mentions import nodes
 from accordant.check.suggestions import suggest
 from accordant.check.symbols import Symbols
 from accordant.check.traffic import statements
-from accordant.check.types import BOOL, MapType, RoleType, SetType, Type
+from accordant.check.types import (
+    BOOL,
+    EnumType,
+    ListType,
+    OptionType,
+    RecordType,
+    RoleType,
+    SetType,
+    TupleType,
+    UnionType,
+)
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
 
@@ -33,12 +43,26 @@ class Statements:
 
     def block(self, body: tuple[tree.Statement, ...]) -> tuple[checked.Statement, ...]:
         """Return a block's statements; the names it binds are forgotten at its end."""
-        with self.code.scope.nested():
-            found = [self.statement(statement) for statement in body]
-        return tuple(statement for statement in found if statement is not None)
+        scope = self.code.scope
+        lets = scope.settle()  # of the patterns that guard this block
+        found: list[checked.Statement] = [*lets]
+        with scope.nested():
+            for node in body:
+                statement, bound = self.statement(node), scope.settle()
+                found += bound if statement is None else (statement, *bound)
+                lets += bound
+        if lets:
+            parts = (e for s in walk.all_statements(tuple(found)) for e in walk.own_expressions(s))
+            used = {
+                p.binding for e in parts for p in walk.everything(e) if isinstance(p, checked.Local)
+            }
+            unused = {id(let) for let in lets if used.isdisjoint(walk.bindings(let.pattern))}
+            found = [statement for statement in found if id(statement) not in unused]
+        return tuple(found)
 
     def statement(self, node: tree.Statement) -> checked.Statement | None:
         """Return a statement, or None where a mistake leaves nothing of it."""
+        node = assignments.desugared(self.code, node)
         match node:
             case tree.Assign():
                 return assignments.assign(self.code, node)
@@ -48,6 +72,8 @@ class Statements:
                 return clears.clear(self.code, node)
             case tree.If():
                 return self._if(node)
+            case tree.Match():
+                return self._match(node)
             case tree.Let():
                 return self._let(node)
             case tree.For():
@@ -101,13 +127,41 @@ class Statements:
                 branches.append(checked.Branch(condition, inner.block(branch.body), branch.span))
         return checked.If(tuple(branches), inner.block(node.otherwise or ()), node.span)
 
+    def _match(self, node: tree.Match) -> checked.Statement | None:
+        diagnostics = self.symbols.diagnostics
+        mark = len(diagnostics.items)
+        subject = self.code.as_formula().glance(node.subject)
+        if broken(subject.type):
+            subject = self.code.asking(True).infer(node.subject)
+        if not isinstance(subject.type, UnionType | EnumType | OptionType | TupleType | RecordType):
+            if not broken(subject.type):
+                message = (
+                    f"`match` takes a union, enum or option, and this is of type {subject.type}"
+                )
+                self.code.error(Code.BAD_MATCH, message, node.subject.span, "use `if` and `elif`")
+            return None
+        for case in node.cases:
+            with self.code.scope.nested():
+                self.code.matched(subject, case.pattern)
+        if len(diagnostics.items) > mark:
+            return None
+        exhaustive.check_cases(node, subject.type, diagnostics)
+        if not any(isinstance(part, tree.AskExpression) for part in nodes(node.subject)):
+            return self._if(exhaustive.as_if(node))
+        help_ = f"first write `let answer = {node.subject.span.text}`, then `match answer:`"
+        self.code.error(Code.NOT_EXECUTABLE, "`match` can't ask a question", subject.span, help_)
+        return None
+
     def _is_ghost_only(self, node: tree.If) -> bool:
         """Whether an `if` does nothing but assign ghosts and assert, so it needs no code."""
-        for statement in statements((node,)):
+        for written in statements((node,)):
+            statement = assignments.desugared(self.code, written)
             if isinstance(statement, tree.Assign | tree.Clear):
                 if not assignments.is_to_ghost(self.code, statement):
                     return False
-            elif not isinstance(statement, tree.If | tree.Let | tree.For | tree.Assert):
+            elif not isinstance(
+                statement, tree.If | tree.Match | tree.Let | tree.For | tree.Assert
+            ):
                 return False
         return not any(isinstance(part, tree.AskExpression) for part in nodes(node))
 
@@ -122,30 +176,20 @@ class Statements:
 
     def _let(self, node: tree.Let) -> checked.Statement:
         value = self.code.asking(True).infer(node.value)
-        type_ = value.type
-        if isinstance(type_, MapType):
-            self.symbols.diagnostics.error(
-                Code.UNSUPPORTED_TYPE,
-                "a whole map can't be given a name",
-                node.value.span,
-                "name the entry that is needed: `let x = m[k]`",
-            )
-            type_ = ERROR
-        return checked.Let(self.code.pattern(node.pattern, type_), value, node.span)
+        return checked.Let(self.code.pattern(node.pattern, value.type), value, node.span)
 
     def _for(self, node: tree.For) -> checked.Statement:
-        domain = self.code.as_set(node.domain)
-        element: Type = ERROR
-        if isinstance(domain.type, SetType):
-            element = domain.type.element
-        elif not broken(domain.type):
-            self.symbols.diagnostics.error(
-                Code.NOT_A_SET,
-                f"`for` iterates over a set, and this is of type {domain.type}",
-                node.domain.span,
-            )
+        pattern: checked.Pattern
         with self.code.scope.nested():
-            pattern = self.code.pattern(node.pattern, element)
+            each = formulas.enumerated(
+                self.code, tree.SetBinder(node.pattern, node.domain, node.span)
+            )
+            if each is not None and each.domain is not None:
+                pattern, domain = checked.BindPattern(each.binding), each.domain
+            else:
+                domain = self.code.as_set(node.domain)
+                element = formulas.element_of(self.code, domain, node.domain, "`for` iterates over")
+                pattern = self.code.pattern(node.pattern, element)
             return checked.For(pattern, domain, self.block(node.body), node.span)
 
     def _assert(self, node: tree.Assert) -> checked.Statement:
@@ -179,7 +223,9 @@ class Statements:
 
     def _send(self, node: tree.Send) -> checked.Statement | None:
         receiver = self.code.infer(node.receiver)
-        if isinstance(receiver.type, SetType) and isinstance(receiver.type.element, RoleType):
+        if isinstance(receiver.type, SetType | ListType) and isinstance(
+            receiver.type.element, RoleType
+        ):
             role = receiver.type.element
             if isinstance(receiver, checked.Every):
                 return self._to_all(node.message, role, node.span)

@@ -20,13 +20,17 @@ from accordant.check.mode import Mode
 from accordant.check.suggestions import count_of, snake_case
 from accordant.check.symbols import Symbols
 from accordant.check.types import (
+    BOOL,
+    INT,
     EnumType,
+    ListType,
     OptionType,
     RecordType,
     RoleType,
     SetType,
     TupleType,
     Type,
+    UnionType,
 )
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
@@ -37,7 +41,7 @@ class Surroundings(ABC):
     """One place of a spec: in a handler of `role`, or (None) in a property.
 
     `asks`: a question to the application may stand here. `sides`: the operands of the comparison
-    that is being checked.
+    that is being checked. `wildcards` collects a variable for each `_` inside a history's argument.
     """
 
     symbols: Symbols
@@ -46,6 +50,7 @@ class Surroundings(ABC):
     role: RoleType | None
     asks: bool = False
     sides: tuple[Span, ...] = ()
+    wildcards: list[checked.Binding] | None = None
 
     @property
     def diagnostics(self) -> Diagnostics:
@@ -109,6 +114,14 @@ class Surroundings(ABC):
             help_ = "match it first: `if … is some x:`"
         elif isinstance(expected, SetType) and agree(found.type, expected.element):
             help_ = "write `{…}` for a set with this one element"
+        elif isinstance(expected, ListType) and agree(found.type, expected.element):
+            help_ = f"write `[{node.span.text}]` for a list with this one element"
+        elif isinstance(expected, SetType) and found.type == ListType(expected.element):
+            help_ = f"write `set({node.span.text})`"
+        elif expected == BOOL and isinstance(found.type, ListType):
+            help_ = f"write `{node.span.text} != []`"
+        elif expected == ListType(INT) and isinstance(found, checked.Interval):
+            help_ = f"write `[i for i in {node.span.text}]`"
         elif isinstance(expected, RecordType) and isinstance(found.type, TupleType):
             help_ = f"write `{expected}(…)` to make one"
         return self.error(
@@ -125,11 +138,29 @@ class Surroundings(ABC):
         del self.diagnostics.items[mark:]
         return found
 
+    def fits(self, node: tree.Expression, type_: Type) -> bool:
+        """Whether an expression checks as a `type_`; nothing is reported."""
+        mark = len(self.diagnostics.items)
+        self.check(node, type_)
+        found = len(self.diagnostics.items) == mark
+        del self.diagnostics.items[mark:]
+        return found
+
     def needs_context(self, node: tree.Expression) -> bool:
         """Whether the type of an expression depends on what stands around it."""
         match node:
             case tree.NoneLiteral() | tree.IntLiteral() | tree.SetExpression(elements=()):
                 return True
+            case tree.ListExpression(elements=parts):
+                return all(self.needs_context(part) for part in parts)
+            case tree.MapExpression(entries=entries):
+                return any(
+                    all(map(self.needs_context, side)) for side in zip(*entries, strict=True)
+                )
+            case tree.MapBuilder(generator=generator) | tree.ListBuilder(generator=generator):
+                return self.needs_context(generator.element)
+            case tree.CallExpression(function=name, node=None):
+                return len(self.symbols.declarations.members.get(name.text, ())) > 1
             case tree.NameExpression(name=name):
                 if self.scope.find(name.text) is not None:
                     return False
@@ -186,15 +217,24 @@ class Surroundings(ABC):
     ) -> checked.Pattern:
         """Bind the names of a pattern that stands for a value of `type_`.
 
-        Where a pattern may fail to match, `tests` gets a condition for each enum member in it.
+        Where a pattern may fail to match, `tests` gets the conditions under which it does.
         """
         match pattern:
             case tree.NamePattern(name=name):
                 if name.text == "_":
                     return checked.IgnorePattern(type_)
                 if isinstance(type_, EnumType) and name.text in type_.members:
-                    return self._member_pattern(name, type_, tests)
+                    return self._refutable(pattern, type_, tests)
+                if isinstance(type_, UnionType) and names_case(name.text, type_):
+                    return self._refutable(pattern, type_, tests)
                 return checked.BindPattern(self.scope.bind(name, type_, self.diagnostics))
+            case tree.CasePattern(name=name) if isinstance(type_, RecordType) and (
+                name.text == type_.name
+            ):
+                self.symbols.declarations.note(name)
+                return self.pattern(tree.TuplePattern(pattern.parts, pattern.span), type_, tests)
+            case tree.CasePattern() | tree.SomePattern() | tree.NonePattern():
+                return self._refutable(pattern, type_, tests)
             case tree.TuplePattern(parts=parts):
                 types: tuple[Type, ...] = (ERROR,) * len(parts)
                 if isinstance(type_, TupleType):
@@ -224,22 +264,43 @@ class Surroundings(ABC):
             case _:
                 assert_never(pattern)
 
-    def _member_pattern(
-        self, name: tree.Name, enum: EnumType, tests: list[checked.Expression] | None
+    def _refutable(
+        self, pattern: tree.Pattern, type_: Type, tests: list[checked.Expression] | None
     ) -> checked.Pattern:
-        self.symbols.declarations.note_part(name, enum.name)
-        if tests is None:
+        """Bind the whole value, and add the conditions under which it matches to `tests`."""
+        text, mark = pattern.span.text, len(self.diagnostics.items)
+        noun = snake_case(type_.name) if isinstance(type_, EnumType | UnionType) else "option"
+        binding = self.scope.anonymous(f"{noun} {len(tests or ()) + 1}", type_, pattern.span)
+        value = checked.Local(binding, pattern.span)
+        if isinstance(pattern, tree.SomePattern) and isinstance(type_, OptionType):
+            found = self.unwrapped(value, pattern)
+        else:
+            found = self.matched(value, pattern)
+        if tests is not None:
+            tests += found
+        elif len(self.diagnostics.items) == mark and not broken(type_):
+            is_enum = isinstance(type_, EnumType)
             self.error(
                 Code.BAD_PATTERN,
-                f"`{name.text}` matches only one value of {enum}, and this pattern must match all",
-                name.span,
-                f"bind a name, and compare it with `{name.text}` in a condition",
+                f"`{text}` matches only {'one value' if is_enum else 'some values'} of {type_}, "
+                "and this pattern must match all",
+                pattern.span,
+                f"bind a name, and compare it with `{text}` in a condition"
+                if is_enum
+                else f"bind a name `x`, and test `x is {text}` in an `if` or `where`",
             )
-            return checked.IgnorePattern(enum)
-        binding = self.scope.anonymous(f"{snake_case(enum.name)} {len(tests) + 1}", enum, name.span)
-        sides = checked.Local(binding, name.span), checked.EnumValue(enum, name.text, name.span)
-        tests.append(checked.Compare("=", *sides, name.span))
         return checked.BindPattern(binding)
+
+    def unwrapped(
+        self, option: checked.Expression, pattern: tree.SomePattern, span: Span | None = None
+    ) -> list[checked.Expression]:
+        """Return the conjuncts for `option is some p` in a guard, `if` or `require`."""
+        if pattern.content is None:
+            return [checked.IsSome(option, span or pattern.span)]
+        type_ = option.type.content if isinstance(option.type, OptionType) else ERROR
+        tests: list[checked.Expression] = []
+        content = self.pattern(pattern.content, type_, tests)
+        return [checked.Match(option, content, span or pattern.span), *tests]
 
     def element(
         self, pattern: tree.Pattern, type_: Type
@@ -248,13 +309,26 @@ class Surroundings(ABC):
         if isinstance(pattern, tree.NamePattern):
             return self.scope.bind(pattern.name, type_, self.diagnostics), None
         parts = self.pattern(pattern, type_)
-        assert isinstance(parts, checked.TuplePattern)
+        if not isinstance(parts, checked.TuplePattern):  # it may fail, which has been reported
+            return self.scope.anonymous("element", type_, pattern.span), None
         name = "_".join(binding.name for binding in walk.bindings(parts)) or "element"
         return self.scope.anonymous(name, type_, pattern.span), parts
 
     @abstractmethod
     def infer(self, node: tree.Expression, hint: Type | None = None) -> checked.Expression:
         """Return the expression, of whatever type it has; `hint` is what would fit here."""
+
+    @abstractmethod
+    def container(self, node: tree.Expression, hint: Type | None = None) -> checked.Expression:
+        """Like `infer`, where a map is not used as a whole, so that any map variable may stand."""
+
+    @abstractmethod
+    def matching(self, node: tree.Expression) -> checked.Expression:
+        """Return a condition; names in its patterns become aliases in the present scope."""
+
+    @abstractmethod
+    def matched(self, value: checked.Expression, pattern: tree.Pattern) -> list[checked.Expression]:
+        """Return the conditions under which a value matches; names become aliases of its parts."""
 
     # --- names of nodes and states ---
 
@@ -274,6 +348,12 @@ class Surroundings(ABC):
         declarations = symbols.declarations
         known = (own, symbols.ghosts, declarations.members, declarations.names, ("self", "zero"))
         return self.scope.find(name) is not None or any(name in names for names in known)
+
+    def is_declared(self, function: str) -> bool:
+        """Whether the spec declares something that a call of this name means."""
+        declarations = self.symbols.declarations
+        own = self.role is not None and declarations.routine(self.role.name, function) is not None
+        return own or function in declarations.names
 
     def no_value(self, state: tree.Expression, help_: str) -> checked.Expression:
         """Report a state where a value is needed."""
@@ -321,6 +401,11 @@ class Surroundings(ABC):
             else None,
             (Label(declared, "declared here"),),
         )
+
+
+def names_case(name: str, union: UnionType) -> bool:
+    """Whether a name in a pattern is meant as a case of the union, rather than to be bound."""
+    return name[0].isupper() or any(case.name == name for case in union.cases)
 
 
 def all_of(conditions: Sequence[checked.Expression]) -> checked.Expression:

@@ -67,9 +67,11 @@ class Symbols:
         if self._known_everywhere is None:
             outer: dict[str, tuple[Span, str]] = {}
             for name, enums in self.declarations.members.items():
+                is_enum = isinstance(enums[0], tree.EnumDeclaration)
+                noun = "a value of enum" if is_enum else "a case of"
                 for member in enums[0].members:
                     if member.text == name:
-                        outer[name] = (member.span, f"a value of enum {enums[0].name.text}")
+                        outer[name] = (member.span, f"{noun} {enums[0].name.text}")
             for name, declaration in self.declarations.names.items():
                 is_value = kind_of(declaration) != "a function"  # a call can't mean a local
                 if is_value and not isinstance(declaration, tree.SignatureDeclaration):

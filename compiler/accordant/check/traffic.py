@@ -25,6 +25,9 @@ def statements(body: tuple[tree.Statement, ...]) -> Iterator[tree.Statement]:
                 for branch in branches:
                     yield from statements(branch.body)
                 yield from statements(otherwise or ())
+            case tree.Match(cases=cases):
+                for case in cases:
+                    yield from statements(case.body)
             case tree.For(body=inner):
                 yield from statements(inner)
             case (

@@ -39,7 +39,7 @@ def report_unused(
             isinstance(declaration, tree.SignatureDeclaration)
             and declaration.kind in ("message", "request")
         )
-        if isinstance(declaration, tree.EnumDeclaration):
+        if isinstance(declaration, tree.EnumDeclaration | tree.UnionDeclaration):
             quiet = any(
                 mentioned[member.text] > len(declarations.members[member.text])
                 for member in declaration.members

@@ -51,6 +51,7 @@ class Code(Enum):
     NO_DEFAULT_VALUE = "E208"
     CANNOT_INFER_TYPE = "E209"
     BAD_PATTERN = "E210"
+    BAD_MATCH = "E211"
     # Meaning.
     FOREIGN_VARIABLE = "E301"
     QUANTIFIER_IN_CODE = "E302"

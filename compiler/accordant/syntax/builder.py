@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias, TypeVar, cast
 
 from lark import Token, Tree, v_args
 from lark.tree import Meta
@@ -45,6 +45,14 @@ class Else:
 def _known(parts: Sequence[Node | Mistaken | None]) -> tuple[Node, ...]:
     """Return the parts that are there and were understood."""
     return tuple(part for part in parts if part is not None and not isinstance(part, Mistaken))
+
+
+def _as_one(parts: Sequence[object]) -> tree.Pattern:
+    """Return the pattern for `a` or `a, b`, written without parentheses."""
+    patterns = cast("tuple[tree.Pattern, ...]", present(parts))
+    if len(patterns) == 1:
+        return patterns[0]
+    return tree.TuplePattern(patterns, patterns[0].span.to(patterns[-1].span))
 
 
 def build(parsed: Tree[Token], source: Source) -> tree.Protocol | None:
@@ -109,6 +117,18 @@ class Builder(ExpressionBuilder):
         self, meta: Meta, name: tree.Name, fields: tuple[tree.Parameter, ...], doc: str | None
     ) -> tree.RecordDeclaration:
         return tree.RecordDeclaration(name, fields, doc, self._span(meta))
+
+    def union(
+        self, meta: Meta, name: tree.Name, *parts: tree.RecordDeclaration | str | None
+    ) -> tree.UnionDeclaration:
+        cases = tuple(part for part in parts if isinstance(part, tree.RecordDeclaration))
+        doc = next((part for part in parts if isinstance(part, str)), None)
+        return tree.UnionDeclaration(name, cases, doc, self._span(meta))
+
+    def union_case(
+        self, meta: Meta, name: tree.Name, fields: tuple[tree.Parameter, ...] | None
+    ) -> tree.RecordDeclaration:
+        return tree.RecordDeclaration(name, fields or (), None, self._span(meta))
 
     def signature(
         self,
@@ -398,6 +418,11 @@ class Builder(ExpressionBuilder):
     def tuple_pattern(self, meta: Meta, *parts: tree.Pattern) -> tree.TuplePattern:
         return tree.TuplePattern(parts, self._span(meta))
 
+    def case_pattern(
+        self, meta: Meta, name: tree.Name, parts: tuple[tree.Pattern, ...]
+    ) -> tree.CasePattern:
+        return tree.CasePattern(name, parts, self._span(meta))
+
     # --- statements ----------------------------------------------------------------------
 
     def block(self, meta: Meta, *parts: tree.Statement | Mistaken | str | None) -> Body:
@@ -416,12 +441,7 @@ class Builder(ExpressionBuilder):
         self, meta: Meta, variable: tree.Name, *parts: tree.Pattern | tree.Expression | None
     ) -> tree.Clear:
         condition: tree.Expression = parts[-1]  # type: ignore[assignment]  # the grammar's order
-        patterns = [p for p in parts if isinstance(p, tree.NamePattern | tree.TuplePattern)]
-        pattern: tree.Pattern = patterns[0]
-        if len(patterns) > 1:
-            span = patterns[0].span.to(patterns[-1].span)
-            pattern = tree.TuplePattern(tuple(patterns), span)
-        return tree.Clear(variable, pattern, condition, self._span(meta))
+        return tree.Clear(variable, _as_one(parts[:-1]), condition, self._span(meta))
 
     def let(self, meta: Meta, pattern: tree.Pattern, value: tree.Expression) -> tree.Let:
         return tree.Let(pattern, value, self._span(meta))
@@ -464,6 +484,9 @@ class Builder(ExpressionBuilder):
 
     def unreachable(self, meta: Meta, word: Token) -> tree.Assert:
         return tree.Assert(self.false(meta, word), self._span(meta), ghost=True)
+
+    def pass_statement(self, meta: Meta) -> None:
+        return None
 
     def assume(self, meta: Meta, condition: tree.Expression) -> tree.Assume:
         return tree.Assume(condition, self._span(meta))
@@ -510,10 +533,18 @@ class Builder(ExpressionBuilder):
             return Mistaken()
         return Else(block[1])
 
-    def for_statement(
-        self, meta: Meta, pattern: tree.Pattern, domain: tree.Expression, block: Body
-    ) -> tree.For:
-        return tree.For(pattern, domain, block[1], self._span(meta))
+    def for_statement(self, meta: Meta, *parts: object) -> tree.For:
+        domain, block = cast("tuple[tree.Expression, Body]", parts[-2:])
+        return tree.For(_as_one(parts[:-2]), domain, block[1], self._span(meta))
+
+    def match_statement(
+        self, meta: Meta, subject: tree.Expression, *cases: tree.Case | Mistaken
+    ) -> tree.Match | Mistaken:
+        known = _known(cases)
+        return tree.Match(subject, known, self._span(meta)) if known else Mistaken()
+
+    def case_arm(self, meta: Meta, pattern: tree.Pattern, block: Body) -> tree.Case:
+        return tree.Case(pattern, block[1], self._span(meta))
 
     def call_or_name(
         self, meta: Meta, name: tree.Name, arguments: tuple[tree.Expression, ...] | None

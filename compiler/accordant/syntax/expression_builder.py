@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Sequence
-from typing import TypeVar
+from typing import TypeAlias, TypeVar
 
 from lark import Token, v_args
 from lark.tree import Meta
@@ -15,6 +15,7 @@ from accordant.diagnostics import Source, Span
 from accordant.syntax import tree
 
 Node = TypeVar("Node")
+_Entry: TypeAlias = tuple[tree.Expression, tree.Expression]
 
 
 def span_at(place: Meta | Token, source: Source) -> Span:
@@ -70,6 +71,21 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
             str(operator), left, right, self._span(operator), self._span(meta)
         )
 
+    def chain(
+        self,
+        meta: Meta,
+        low: tree.Expression,
+        first: Token,
+        middle: tree.Expression,
+        second: Token,
+        high: tree.Expression,
+    ) -> tree.BinaryExpression:
+        left, right = (
+            tree.BinaryExpression(str(operator), a, b, self._span(operator), a.span.to(b.span))
+            for a, operator, b in ((low, first, middle), (middle, second, high))
+        )
+        return tree.BinaryExpression("and", left, right, self._span(second), self._span(meta))
+
     def not_in(
         self,
         meta: Meta,
@@ -100,11 +116,11 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         return tree.SetBinder(pattern, domain, self._span(meta))
 
     def is_expression(
-        self,
-        meta: Meta,
-        subject: tree.Expression,
-        pattern: tree.SomePattern | tree.NonePattern | tree.StateName,
+        self, meta: Meta, subject: tree.Expression, pattern: tree.Pattern
     ) -> tree.IsExpression:
+        if isinstance(pattern, tree.NamePattern):
+            name = tree.StateName(pattern.name, pattern.span)
+            return tree.IsExpression(subject, name, self._span(meta))
         return tree.IsExpression(subject, pattern, self._span(meta))
 
     def some_pattern(self, meta: Meta, content: tree.Pattern | None) -> tree.SomePattern:
@@ -113,8 +129,8 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     def none_pattern(self, meta: Meta) -> tree.NonePattern:
         return tree.NonePattern(self._span(meta))
 
-    def state_name(self, meta: Meta, name: tree.Name) -> tree.StateName:
-        return tree.StateName(name, self._span(meta))
+    def any_some(self, meta: Meta) -> tree.SomePattern:
+        return tree.SomePattern(None, self._span(meta))
 
     def survives(
         self, meta: Meta, quorum: tree.Name, crashes: tree.Expression
@@ -131,6 +147,15 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         self, meta: Meta, subject: tree.Expression, *indices: tree.Expression
     ) -> tree.IndexExpression:
         return tree.IndexExpression(subject, indices, self._span(meta))
+
+    def slice(
+        self,
+        meta: Meta,
+        subject: tree.Expression,
+        start: tree.Expression | None,
+        stop: tree.Expression | None,
+    ) -> tree.SliceExpression:
+        return tree.SliceExpression(subject, start, stop, self._span(meta))
 
     def name_expression(self, meta: Meta, name: tree.Name) -> tree.NameExpression:
         return tree.NameExpression(name, name.span)
@@ -166,6 +191,23 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
 
     def set_builder(self, meta: Meta, generator: tree.Generator) -> tree.SetBuilder:
         return tree.SetBuilder(generator, self._span(meta))
+
+    def list_expression(self, meta: Meta, *elements: tree.Expression | None) -> tree.ListExpression:
+        return tree.ListExpression(present(elements), self._span(meta))
+
+    def list_builder(self, meta: Meta, generator: tree.Generator) -> tree.ListBuilder:
+        return tree.ListBuilder(generator, self._span(meta))
+
+    def entry(self, meta: Meta, key: tree.Expression, value: tree.Expression) -> _Entry:
+        return key, value
+
+    def map_expression(self, meta: Meta, *entries: _Entry | None) -> tree.MapExpression:
+        return tree.MapExpression(present(entries), self._span(meta))
+
+    def map_builder(
+        self, meta: Meta, key: tree.Expression, generator: tree.Generator
+    ) -> tree.MapBuilder:
+        return tree.MapBuilder(key, generator, self._span(meta))
 
     def conditional(
         self, meta: Meta, then: tree.Expression, condition: tree.Expression, other: tree.Expression
@@ -236,6 +278,9 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
 
     def set_type(self, meta: Meta, element: tree.TypeExpression) -> tree.SetType:
         return tree.SetType(element, self._span(meta))
+
+    def list_type(self, meta: Meta, element: tree.TypeExpression) -> tree.ListType:
+        return tree.ListType(element, self._span(meta))
 
     def map_type(
         self, meta: Meta, key: tree.TypeExpression, value: tree.TypeExpression

@@ -168,7 +168,7 @@ def _between(code: Sequence[Token], token: Token) -> str:
     one, two = code[-1].type, token.type
     if two in {"COMMA", "COLON", "_SENDER_COLON", "DOT"} or one == "DOT":
         return ""
-    if one in _OPENING or two in _CLOSING:
+    if one in _OPENING or two in _CLOSING or (one == "COLON" and _is_slice(code)):
         return ""
     if "EQUAL" in (one, two) and _is_keyword(code[:-1] if one == "EQUAL" else code):
         return ""
@@ -179,6 +179,19 @@ def _between(code: Sequence[Token], token: Token) -> str:
     if one == "MINUS" and (len(code) == 1 or code[-2].type not in _VALUES):
         return ""
     return " "
+
+
+def _is_slice(code: Sequence[Token]) -> bool:
+    """Whether the last token is the colon of `xs[i:j]`."""
+    depth = 0
+    for index in range(len(code) - 2, 0, -1):
+        kind = code[index].type
+        depth += (kind in _CLOSING) - (kind in _OPENING)
+        if depth < 0:
+            return kind == "LSQB" and code[index - 1].type in _VALUES
+        if depth == 0 and kind in {"COLON", "FORALL", "EXISTS", "FOR", "ON"}:
+            return False
+    return False
 
 
 def _is_keyword(code: Sequence[Token]) -> bool:

@@ -6,12 +6,11 @@ from collections.abc import Sequence
 
 from lark import Token
 
-_IN_ORDER = (
-    "for a sequence, use a map from a `counter`: `map Index to T`; if order does not matter, use "
-    "`set T`"
-)
+_IN_ORDER = "write `list T`"
 _TYPES = {
-    **dict.fromkeys(("list", "array", "seq", "sequence", "queue", "vector", "log"), _IN_ORDER),
+    **dict.fromkeys(
+        ("list", "array", "deque", "seq", "sequence", "queue", "vector", "log"), _IN_ORDER
+    ),
     **dict.fromkeys(("dict", "dictionary", "hashmap"), "write `map K to V`"),
     **dict.fromkeys(("optional", "maybe"), "write `option T`"),
 }
@@ -33,13 +32,25 @@ def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | N
     if not line:
         return None
     first, last = line[0], line[-1]
-    type_begins = len(line) > 1 and line[-2].type in {"COLON", "OPTION", "SET", "TO"}
+    type_begins = len(line) > 1 and line[-2].type in {"COLON", "OPTION", "SET", "LIST", "MAP", "TO"}
     if type_begins and last.type == "NAME" and str(last).lower() in _TYPES:
         return _TYPES[str(last).lower()]
     if type_begins and str(last) in {"set", "option"} and token.type in {"LESS", "LSQB"}:
         return f"write `{last} T`, without brackets"
+    if type_begins and str(last) == "map" and token.type in {"LESS", "LSQB"}:
+        return _TYPES["dict"]
     if last.type == "COLON" and token.type == "LSQB" and "SET" in kinds:
         return _IN_ORDER
+    if token.type == "COLON" and "RSQB" in kinds and any(t.type == "COLON" for t in line):
+        return "a slice has no step: write `[x for (i, x) in enumerate(xs) where i % 2 = 0]`"
+    if first.type == "ENUM" and token.type == "LPAR":
+        return f"members with fields are the cases of a union: write `union {line[1]}:`"
+    if first.type == "CASE" and token.type == "IF":
+        return "a `case` has no guard: put an `if` in its body"
+    if first.type == "CASE" and token.type in {"INT", "TRUE", "FALSE"}:
+        return "`match` is for unions, enums and options: compare other values with `if`"
+    if "CASE" in kinds and first is token:
+        return "write `case PATTERN:`, or `case _:` for all other values"
     if first.type in {"SEND", "BROADCAST"} and "TO" in kinds:
         return f"write `{first} M(…) to {'n' if first.type == 'SEND' else 'ROLE'}`"
     if first.type == "FUNCTION" or (first == "function" and token.type == "NAME"):

@@ -42,6 +42,7 @@ MISTAKEN = {
     "ELIF": "MISTAKEN_ELIF",
     "ELSE": "MISTAKEN_ELSE",
     "FOR": "MISTAKEN_HANDLER",
+    "CASE": "MISTAKEN_HANDLER",
 }
 """For the first word of a line that opens a block: what stands for the line if it is mistaken."""
 

@@ -46,6 +46,13 @@ class SetType(Struct, frozen=True):
     span: Span
 
 
+class ListType(Struct, frozen=True):
+    """`list T`."""
+
+    element: TypeExpression
+    span: Span
+
+
 class MapType(Struct, frozen=True):
     """`map K to V`."""
 
@@ -61,7 +68,7 @@ class TupleType(Struct, frozen=True):
     span: Span
 
 
-TypeExpression: TypeAlias = "NamedType | OptionType | SetType | MapType | TupleType"
+TypeExpression: TypeAlias = "NamedType | OptionType | SetType | ListType | MapType | TupleType"
 
 
 # --- expressions -----------------------------------------------------------------------
@@ -115,6 +122,20 @@ class SetExpression(Struct, frozen=True):
     span: Span
 
 
+class ListExpression(Struct, frozen=True):
+    """`[a, b]` or `[]`."""
+
+    elements: tuple[Expression, ...]
+    span: Span
+
+
+class MapExpression(Struct, frozen=True):
+    """`{k: v, l: w}`, with one entry or more."""
+
+    entries: tuple[tuple[Expression, Expression], ...]
+    span: Span
+
+
 class Comprehension(Struct, frozen=True):
     """`{x: T, y in s where e}`: the tuples of the bound variables for which `e` holds."""
 
@@ -134,10 +155,19 @@ class FieldExpression(Struct, frozen=True):
 
 
 class IndexExpression(Struct, frozen=True):
-    """`m[k]`; several indices stand for a tuple key."""
+    """`m[k]` or `xs[i]`; several indices stand for a tuple key."""
 
     subject: Expression
     indices: tuple[Expression, ...]
+    span: Span
+
+
+class SliceExpression(Struct, frozen=True):
+    """`xs[i:j]`; either bound may be missing."""
+
+    subject: Expression
+    start: Expression | None
+    stop: Expression | None
     span: Span
 
 
@@ -170,6 +200,21 @@ class AggregateExpression(Struct, frozen=True):
 class SetBuilder(Struct, frozen=True):
     """`{e for x in s}`."""
 
+    generator: Generator
+    span: Span
+
+
+class ListBuilder(Struct, frozen=True):
+    """`[e for x in xs]`."""
+
+    generator: Generator
+    span: Span
+
+
+class MapBuilder(Struct, frozen=True):
+    """`{k: e for k in s}`."""
+
+    key: Expression
     generator: Generator
     span: Span
 
@@ -221,10 +266,10 @@ class BinaryExpression(Struct, frozen=True):
 
 
 class IsExpression(Struct, frozen=True):
-    """`e is some (a, b)` (a pattern match), `e is some`, `e is none`, or `n is State`."""
+    """`e is p`. A bare name is a `StateName`, even if it names a case or an enum's member."""
 
     subject: Expression
-    pattern: SomePattern | NonePattern | StateName
+    pattern: Pattern | StateName
     span: Span
 
 
@@ -276,6 +321,11 @@ Expression: TypeAlias = Union[
     "AggregateExpression",
     "Generator",
     "SetBuilder",
+    "ListExpression",
+    "ListBuilder",
+    "MapExpression",
+    "MapBuilder",
+    "SliceExpression",
     "ConditionalExpression",
     "Lambda",
     "AskExpression",
@@ -321,18 +371,26 @@ class TuplePattern(Struct, frozen=True):
     span: Span
 
 
-Pattern: TypeAlias = "NamePattern | TuplePattern"
+class CasePattern(Struct, frozen=True):
+    """`Put(k, v)`: a case of a union, or a record."""
+
+    name: Name
+    parts: tuple[Pattern, ...]
+    span: Span
+
+
+Pattern: TypeAlias = "NamePattern | TuplePattern | CasePattern | SomePattern | NonePattern"
 
 
 class SomePattern(Struct, frozen=True):
-    """`some p` after `is`; `content` is None for a bare `some`."""
+    """`some p`; `content` is None for a bare `some`."""
 
     content: Pattern | None
     span: Span
 
 
 class NonePattern(Struct, frozen=True):
-    """`none` after `is`."""
+    """`none`."""
 
     span: Span
 
@@ -378,6 +436,22 @@ class If(Struct, frozen=True):
 
     branches: tuple[Branch, ...]
     otherwise: tuple[Statement, ...] | None
+    span: Span
+
+
+class Case(Struct, frozen=True):
+    """`case p:` and its body."""
+
+    pattern: Pattern
+    body: tuple[Statement, ...]
+    span: Span
+
+
+class Match(Struct, frozen=True):
+    """`match e:` and its cases."""
+
+    subject: Expression
+    cases: tuple[Case, ...]
     span: Span
 
 
@@ -501,6 +575,7 @@ Statement: TypeAlias = Union[
     "Assign",
     "Clear",
     "If",
+    "Match",
     "Let",
     "For",
     "Send",
@@ -569,6 +644,20 @@ class RecordDeclaration(Struct, frozen=True):
     fields: tuple[Parameter, ...]
     doc: str | None
     span: Span
+
+
+class UnionDeclaration(Struct, frozen=True):
+    """`union T: A(x: X), B`; each case is written like a record."""
+
+    name: Name
+    cases: tuple[RecordDeclaration, ...]
+    doc: str | None
+    span: Span
+
+    @property
+    def members(self) -> tuple[Name, ...]:
+        """The names of the cases, which are scoped like the members of an enum."""
+        return tuple(case.name for case in self.cases)
 
 
 class SignatureDeclaration(Struct, frozen=True):
@@ -802,6 +891,7 @@ Declaration: TypeAlias = Union[
     "CounterDeclaration",
     "EnumDeclaration",
     "RecordDeclaration",
+    "UnionDeclaration",
     "SignatureDeclaration",
     "ParameterDeclaration",
     "QuorumDeclaration",

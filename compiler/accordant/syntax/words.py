@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Iterable, Sequence
-from itertools import pairwise
+from itertools import islice, pairwise, takewhile
 
 from lark import Token
 
@@ -32,16 +32,16 @@ RESERVED = words(
 DECLARATION_WORDS = words(
     "opaque ordered counter enum record message request output ask parameter quorum "
     "byzantine fact definition ghost safety invariant possible eventually role scenario assume "
-    "function const import"
+    "function const import union"
 )
 ROLE_WORDS = words("durable const ghost timer state on function procedure")
 STATEMENT_WORDS = words(
     "if elif else for let clear send reply broadcast become output pick arm disarm require assert "
-    "assume unreachable"
+    "assume unreachable match case pass"
 )
 OTHER_WORDS = words(
     "protocol owned by of single never crashes stops without after to initial from when where "
-    "timeout start recover requested sent at total survives option set map "
+    "timeout start recover requested sent at total survives option set list map "
     "with expect violation crash forge most leads idle volatile"
 )
 
@@ -61,19 +61,23 @@ FOREIGN_WORDS = {
     "foreach": "the only loop is `for x in s:`, over a set",
     "var": "bind a local with `let x = value`; declare a node's variables in its role",
     **dict.fromkeys(("emit", "print"), "notify the application with `output O(…)`"),
-    "pass": "remove it, together with the empty branch or handler",
+    "del": "remove an element of a list with `xs := xs[:i] + xs[i + 1:]`, and entries of a map "
+    "with `clear m[k] where k = …`",
+    "switch": "write `match e:`, with a `case PATTERN:` for each alternative",
 }
 """Statements of other languages, and what to do instead."""
 
 _VALUES = "declare a type: `opaque T`, `enum T: A, B`, `record T(x: U)`, "
-_VALUES += "`ordered T` or `counter T`"
+_VALUES += "`union T: A(x: U), B`, `ordered T` or `counter T`"
 
 FOREIGN_DECLARATIONS = {
     **dict.fromkeys(
-        words("node process actor machine class server client component module interface"),
+        words("node process actor machine server client component module interface"),
         "nodes are declared by `role NAME:`",
     ),
-    **dict.fromkeys(words("type typedef sort data alias set map"), _VALUES),
+    "class": "nodes are declared by `role NAME:`, and data by `record NAME(field: T)`",
+    **dict.fromkeys(words("type typedef sort data alias set list map"), _VALUES),
+    **dict.fromkeys(words("variant oneof"), "write `union NAME: A(field: T), B`"),
     **dict.fromkeys(words("struct tuple"), "write `record NAME(field: T)`"),
     **dict.fromkeys(
         words("question query call external extern"),
@@ -142,6 +146,15 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
     follower = tokens[index + 1] if index + 1 < len(tokens) else None
     if word in RESERVED_TYPES or follower is None:
         return False
+    if word == "LIST":
+        return follower.type != "LPAR" and (not can_be_name(follower) or follower.type in _LINKS)
+    if word == "PASS":
+        return follower.type not in {"_NEWLINE", "DOC"}
+    if word == "MATCH":
+        return not can_be_name(follower) and _rest_of_line(tokens, index)[-1] != "COLON"
+    if word in {"REQUIRE", "ASSERT", "ASSUME"} and follower.type == "LSQB":
+        assigns = {"ASSIGN", "ADD", "REMOVE"}.intersection(_rest_of_line(tokens, index))
+        return bool(assigns) or follower.start_pos == tokens[index].end_pos
     begins_line = index > 0 and tokens[index - 1].type in {"_NEWLINE", "_INDENT", "_DEDENT"}
     if word in _PREFIXES and not begins_line:
         return not can_be_name(follower) or follower.type in _LINKS
@@ -150,6 +163,12 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
     if word in _BEFORE_COLON and follower.type == "COLON":
         return False
     return follower.type in _AFTER_NAMES
+
+
+def _rest_of_line(tokens: Sequence[Token], index: int) -> list[str]:
+    """Return the types of the tokens from `index` to the end of the logical line."""
+    kinds = (token.type for token in islice(tokens, index, None))
+    return list(takewhile(lambda kind: kind != "_NEWLINE", kinds))
 
 
 def opens_comprehension(tokens: Sequence[Token], index: int) -> bool:
