@@ -345,6 +345,8 @@ class Counting:
                 raise Unsupported("it is not about quorum membership")
             case terms.Number() | terms.Arithmetic() | terms.AtMost() | terms.Sum():
                 raise Unsupported("it has integers")
+            case terms.Operation() | terms.Join():
+                raise Unsupported("it has lists or maps")
             case _:
                 assert_never(formula)
 
@@ -608,6 +610,8 @@ def _evaluate(
             raise AssertionError("not a formula that counting decides")
         case terms.Number() | terms.Arithmetic() | terms.AtMost() | terms.Sum():
             raise AssertionError("a fact has no integers")
+        case terms.Operation() | terms.Join():
+            raise AssertionError("a fact has no lists or maps")
         case _:
             assert_never(formula)
 

@@ -11,7 +11,7 @@ With a cycle a proof may still be found, and mostly is. But where the solver giv
 is the place to look: `fragment` names the functions and quantifiers that close it.
 
 The integers are a sort of the graph too. Arithmetic on a quantified integer makes new terms, so it
-is a cycle by itself; and so is a sum, since the lemmas about sums are not complete.
+is a cycle by itself; and so are sums, lists and maps, since the lemmas about them are not complete.
 """
 
 from __future__ import annotations
@@ -35,8 +35,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -58,7 +60,7 @@ class Edge:
 
     source: Sort
     target: Sort
-    kind: str  # "function", "alternation", "arithmetic" or "sum"
+    kind: str  # "function", "alternation", "arithmetic", "sum" or "collection"
     cause: str
     span: Span | None = field(default=None, compare=False)
 
@@ -67,6 +69,8 @@ class Edge:
             return f"the function {self.cause} leads from {self.source} to {self.target}"
         if self.kind == "sum":
             return f"{self.cause} has a sum or size, of which the solver knows only some laws"
+        if self.kind == "collection":
+            return f"{self.cause} has a list or nested map, of which the solver knows some laws"
         if self.kind == "arithmetic":
             return f"{self.cause} has arithmetic on a quantified integer"
         return f"{self.cause} has an exists over {self.target} under a forall over {self.source}"
@@ -138,10 +142,11 @@ def _integer_loops(work: Obligations) -> Iterator[Edge]:
 
 def _integer_kinds(formula: Term) -> set[str]:
     integers = {variable for variable in bound_variables(formula) if variable.sort == INT}
+    kinds = {Sum: "sum", Operation: "collection", Join: "collection"}
     return {
-        "sum" if isinstance(term, Sum) else "arithmetic"
+        kinds.get(type(term), "arithmetic")
         for term in subterms(formula)
-        if isinstance(term, Sum) or (isinstance(term, Arithmetic) and free_among(integers, term))
+        if type(term) in kinds or (isinstance(term, Arithmetic) and free_among(integers, term))
     }
 
 
@@ -173,9 +178,9 @@ def alternations(formula: Term) -> frozenset[tuple[Sort, Sort]]:
             case And(operands=operands) | Or(operands=operands):
                 for operand in operands:
                     visit(operand, depends)
-            case Var() | Truth() | Element() | Apply() | Equal() | AtMost() | Not():
+            case Var() | Truth() | Element() | Apply() | Equal() | AtMost() | Not() | Operation():
                 pass
-            case Implies() | Iff() | Ite() | Number() | Arithmetic() | Sum():
+            case Implies() | Iff() | Ite() | Number() | Arithmetic() | Sum() | Join():
                 raise ValueError("not in negation normal form")
             case _:
                 assert_never(term)

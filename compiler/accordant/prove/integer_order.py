@@ -58,6 +58,9 @@ _ORDERED: Final = Sort("ordered integer")
 _LESS: Final = Symbol("ordered integer.<", (_ORDERED, _ORDERED), BOOL, False, kind="less")
 _NEXT: Final = Symbol("ordered integer.next", (_ORDERED, _ORDERED), BOOL, False)
 
+_ARGUMENTS: Final = 3
+"""A list or map with more arguments is treated like arithmetic: the chase tabulates functions."""
+
 
 class IntegerOrder:
     """Weakens the questions about one vocabulary."""
@@ -71,7 +74,7 @@ class IntegerOrder:
         self._symbols = (*map(_symbol, symbols), _LESS, _NEXT)
         self._total, self._members = tuple(map(_symbol, total)), members
         self._originals = {total_digest(_symbol(s)): total_digest(s) for s in total}
-        self._signatures: dict[tuple[int, ...], Signature] = {}
+        self._signatures: dict[tuple[object, ...], Signature] = {}
 
     def question(
         self, formulas: Sequence[Term], hypotheses: Sequence[Hypothesis]
@@ -89,10 +92,13 @@ class IntegerOrder:
         given = [copy for copy, _ in copies if copy.formula != TRUE]
         if any(_NEXT in symbols_of(one) for one in own) or any(_NEXT in h.symbols for h in given):
             own += _successor_axioms()
-        if numbers not in self._signatures:
-            symbols = (*self._symbols, *(_number(value).symbol for value in numbers))
-            self._signatures[numbers] = Signature(symbols, self._total, self._members)
-        return self._signatures[numbers], [one for one in own if one != TRUE], given
+        used = set[Symbol]().union(*map(symbols_of, own), *(h.symbols for h in given))
+        encoded = sorted((s for s in used if s.kind in ("constructor", "observer")), key=str)
+        key = (*numbers, *encoded)
+        if key not in self._signatures:
+            symbols = (*self._symbols, *(_number(value).symbol for value in numbers), *encoded)
+            self._signatures[key] = Signature(symbols, self._total, self._members)
+        return self._signatures[key], [one for one in own if one != TRUE], given
 
     def core(self, digests: frozenset[str]) -> frozenset[str]:
         """Return the core of a proof of the copy as one of the question."""
@@ -136,6 +142,10 @@ class _Weakening:
             case Number(value=value):
                 self.numbers.add(value)
                 return _number(value)
+            case Apply(symbol=Symbol(kind="constructor")) if len(term.arguments) > _ARGUMENTS:
+                if not free_variables(term) <= self._constants:
+                    raise _UnsupportedError
+                return Var(f"value {digest((term,), {})}", term.sort)
             case Apply(symbol=symbol, arguments=arguments):
                 if any(a.sort == BOOL and not isinstance(a, Var | Truth) for a in arguments):
                     raise _UnsupportedError

@@ -51,8 +51,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -267,7 +269,8 @@ class Transition:
     def after(self, formula: Term) -> Term:
         """Return the weakest precondition of a closed formula, its variables named apart."""
         substituted = self._after(_apart(formula))
-        if has_sums(substituted):  # a sum may now be inside a copy of itself
+        if any(type(part) is Sum or type(part) is Join for part in subterms(substituted)):
+            # It may now be inside a copy of itself.
             substituted = _apart(substituted)
         return lift_conditionals(substituted)
 
@@ -314,7 +317,7 @@ def _name_conditions(term: Term, formals: frozenset[Var], conditions: dict[Term,
         if canonical not in conditions:
             conditions[canonical] = Var(f"d{len(conditions) + 1}", BOOL)
         return conditions[canonical]
-    if isinstance(term, Sum):
+    if isinstance(term, Sum | Join):
         formals = formals.union(term.variables)
     return rebuild(term, lambda child: _name_conditions(child, formals, conditions))
 
@@ -323,7 +326,7 @@ def _put_names(term: Term, conditions: Mapping[Term, Var]) -> Term:
     """Put the constants that stand for conditions into a formula that is no update."""
     if isinstance(term, Quantified):
         return conditions.get(_apart(term), term)
-    if isinstance(term, Sum):
+    if isinstance(term, Sum | Join):
         return term
     return rebuild(term, lambda child: _put_names(child, conditions))
 
@@ -420,8 +423,12 @@ def _text(term: Term, used: set[Sort]) -> str:
             return f"({_text(left, used)} {operator} {_text(right, used)})"
         case AtMost(left=left, right=right):
             return f"({_text(left, used)}<={_text(right, used)})"
-        case Sum(variables=variables, body=body):
+        case Operation(operator=function, arguments=arguments, sort=sort):
+            used.add(sort)
+            columns = ",".join(_text(argument, used) for argument in arguments)
+            return f"<{function} {term.position}>/{sort}[{columns}]"
+        case Sum(variables=variables, body=body) | Join(variables=variables, body=body):
             names = ",".join(f"{v.name}:{v.sort}" for v in variables)
             used.update(v.sort for v in variables)
-            return f"sum({names}.{_text(body, used)})"
+            return f"{'sum' if isinstance(term, Sum) else 'join'}({names}.{_text(body, used)})"
     assert_never(term)

@@ -43,7 +43,7 @@ def profile(
     timed = [result for result in results if result.seconds > 0]
     timed.sort(key=lambda result: -result.seconds)
     work = work_of(model, usable(model, prove_facts(model, None)))
-    theory = Theory(work.axioms, work.properties, work.model.symbols, work.total, work.members)
+    theory = Theory.of(work)
     tasks = {_key(task): task for task in work.tasks}
     slowest = [result for result in timed if _key(result) in tasks][:_LOOKED_AT]
     again = [  # the slowest last, which has all the time that the others leave

@@ -28,6 +28,8 @@ If only a glance is asked for, there is no third attempt.
 
 With integers the attempts are fewer, and the chase gets a weakened question (see `integer_order`).
 With sums they are made with few lemmas about them first, and then with more (see `sum_lemmas`).
+With lists each is made with the laws of the prefix order and with those of the elements (see
+`collection_laws`).
 
 The time for one obligation has a heavy tail: where one seed runs away, the next mostly proves it in
 a fraction of a second. So budgets are small at first, and other seeds come before longer ones.
@@ -52,6 +54,7 @@ from typing import Any, Literal
 
 import z3
 
+from accordant.model.sorts import DeclaredSort
 from accordant.model.term import (
     BOOL,
     INT,
@@ -67,12 +70,15 @@ from accordant.model.term import (
     negation,
 )
 from accordant.prove.blocking import FrugalChase
+from accordant.prove.collection_encoding import Collections
+from accordant.prove.collection_laws import Strength
 from accordant.prove.fragment import adds_no_cycle, alternations, functions
 from accordant.prove.instantiation import HORIZON, WORK, Chase
 from accordant.prove.integer_order import IntegerOrder
 from accordant.prove.memory import keep_memory
 from accordant.prove.obligations import (
     Hypothesis,
+    Obligations,
     Task,
     has_integers,
     has_sums,
@@ -104,6 +110,15 @@ class Theory:
     symbols: tuple[Symbol, ...]
     total: tuple[Symbol, ...]
     members: Mapping[Sort, tuple[Element, ...]]
+    sorts: tuple[DeclaredSort, ...] = ()
+
+    @staticmethod
+    def of(work: Obligations) -> Theory:
+        """Return the theory of some obligations."""
+        model = work.model
+        return Theory(
+            work.axioms, work.properties, model.symbols, work.total, work.members, model.sorts
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,6 +148,7 @@ class _Attempt:
     horizon: int = 0  # if not 0, `chase` makes the instances, and the budget is its work
     kind: type[Chase] = Chase
     sums: Depth | None = None  # the lemmas about sums, if there are sums
+    laws: Strength = Strength.ELEMENTS  # those about lists, if there are lists
 
 
 def _total(symbol: Symbol) -> Term:
@@ -168,9 +184,12 @@ class Prover:
             if not s.mutable and len(s.arguments) == 1 and s.result in roles
         )
         self._matching = Matching(Translator(theory.members), theory.members, self._orders)
-        self._summing = frozenset(h.digest for h in hypotheses if has_sums(h.formula))
-        self._integers = any(INT in (*s.arguments, s.result) for s in theory.symbols) or any(
-            has_integers(h.formula) for h in hypotheses
+        self._collections = Collections(theory.sorts, theory.members)
+        self._summing = frozenset(h.digest for h in hypotheses if self._has_sums([h.formula]))
+        self._integers = (
+            bool(self._collections)
+            or any(INT in (*s.arguments, s.result) for s in theory.symbols)
+            or any(has_integers(h.formula) for h in hypotheses)
         )
         self._lemmas: dict[tuple[object, ...], tuple[Term, ...]] = {}  # for the present task
         self._translated: dict[tuple[str, Form | None], Any] = {}
@@ -204,6 +223,8 @@ class Prover:
         attempts = (self._attempts_with_integers if integers else self._attempts)(
             task, effort, near
         )
+        if self._collections:
+            attempts = self._with_laws(task, attempts)
         too_few = 0  # the depth of lemmas about sums with which the solver has found a state
         for attempt in attempts:
             left = deadline - time.monotonic()
@@ -217,15 +238,15 @@ class Prover:
                 and not (attempt.totality and self._theory.total)
             ):
                 continue
-            answer, core, why = (self._chase if attempt.horizon else self._check)(
-                task, attempt, left
-            )
+            answer, core, why = self._try(task, attempt, left)
             if answer == z3.unsat:
                 self._remember(task, attempt)
                 return Finding("unsat", core, "", time.monotonic() - start)
             if attempt.form is not None:
                 continue  # less was assumed than is known
-            if answer == z3.sat and attempt.sums is not None and attempt.sums < max(Depth):
+            if answer == z3.sat and self._collections:
+                reason = "it does not follow from what the solver knows of lists and maps"
+            elif answer == z3.sat and attempt.sums is not None and attempt.sums < max(Depth):
                 too_few = max(too_few, attempt.sums * attempt.whole)
                 reason = "it does not follow from what the solver knows of sums"
             elif answer == z3.sat and attempt.whole:
@@ -239,6 +260,43 @@ class Prover:
 
     def _has_integers(self, task: Task) -> bool:
         return self._integers or any(map(has_integers, task.formulas))
+
+    def _has_sums(self, formulas: Iterable[Term]) -> bool:
+        """Whether there is a sum, which the size of a map is as well."""
+        encode = self._collections.formula
+        return any(has_sums(f) or (self._collections and has_sums(encode(f))) for f in formulas)
+
+    def _with_laws(self, task: Task, attempts: Iterable[_Attempt]) -> Iterator[_Attempt]:
+        """Yield each attempt with the laws about lists that may carry it, the weakest first."""
+        strengths = self._collections.strengths(task.formulas)
+        for attempt in attempts:
+            if attempt.form is None and not attempt.horizon and attempt.budget <= _GLANCE:
+                continue  # the laws are outside the decidable fragment
+            yield from (replace(attempt, laws=strength) for strength in strengths)
+            if attempt.form == "both ways" and attempt.totality:
+                yield replace(attempt, laws=Strength.EXTENSIONAL)
+
+    def _try(
+        self, task: Task, attempt: _Attempt, seconds: float
+    ) -> tuple[Any, frozenset[str], str]:
+        """Return the answer of one attempt, its core, and the reason if it is unknown."""
+        collections = self._collections
+        if collections:
+            formulas, given = collections.question(
+                attempt.further or task.formulas, attempt.hypotheses, attempt.laws
+            )
+            summing = {h.digest for h in given if collections.has_sums(h)}
+            self._summing |= summing
+            depth = Depth.STEP if summing or any(map(has_sums, formulas)) else None
+            task = replace(task, formulas=formulas)
+            further = formulas if attempt.further else ()
+            attempt = replace(
+                attempt, hypotheses=given, further=further, sums=attempt.sums or depth
+            )
+        answer, core, why = (self._chase if attempt.horizon else self._check)(
+            task, attempt, seconds
+        )
+        return answer, core - collections.law_digests, why
 
     def _remember(self, task: Task, attempt: _Attempt) -> None:
         """Begin with such an attempt where the same action is next asked about.
@@ -332,9 +390,8 @@ class Prover:
     ) -> Iterator[_Attempt]:
         self._lemmas.clear()
         everything, slice_, seed = self._hypotheses(task), self._stratified(task), self._seed
-        summing = any(map(has_sums, task.formulas)) or any(
-            h.digest in self._summing for h in everything
-        )
+        own_sums = self._has_sums(task.formulas)
+        summing = own_sums or any(h.digest in self._summing for h in everything)
         first, *deeper = Depth if summing else (None,)
         whole = _Attempt(everything, True, True, _GLANCE, seed, sums=first)
         matching = replace(whole, whole=False, budget=_MATCHING, form="both ways")
@@ -342,7 +399,7 @@ class Prover:
         sliced = replace(whole, hypotheses=slice_, whole=len(slice_) == len(everything))
 
         def chases(work: int, seed: int, horizon: int = HORIZON) -> Iterator[_Attempt]:
-            for kind in () if any(map(has_sums, task.formulas)) else (Chase, FrugalChase):
+            for kind in () if own_sums else (Chase, FrugalChase):
                 yield _Attempt(everything, False, True, work, seed, horizon=horizon, kind=kind)
 
         if not effort.startswith("on to"):
@@ -496,7 +553,10 @@ class Prover:
             if weakened
             else (self._signature, task.formulas, attempt.hypotheses)
         )
-        ranked = [(h, int(h.name != task.obligation.name)) for h in hypotheses]
+        laws = self._collections.law_digests
+        ranked = [
+            (h, int(h.name != task.obligation.name and h.digest not in laws)) for h in hypotheses
+        ]
         chase = attempt.kind(signature, formulas, ranked, attempt.seed)
         result = chase.run(time.monotonic() + seconds, attempt.horizon, attempt.budget)
         self._chased(chase)

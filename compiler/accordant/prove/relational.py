@@ -16,6 +16,8 @@ become conjuncts of the guard: `formula or not exists. formula`; a definition is
 *Integer-valued* functions stay functions, since arithmetic needs terms. Inside a sum a read may
 depend on the sum's variables: in a condition it is placed there, and as an argument of an integer
 term `e` it makes that the sum over `v` of `e[v]` where `f(t, v)`, which has one summand.
+Functions to *lists and maps* stay functions too. For a read in such a term, a `Join` over `v` takes
+the place of that sum.
 
 Why it is sound. The graph of a state is the relational state with exactly the rows (t, f(t)).
 On graphs, each encoded formula agrees with the one it came from: functions are total and have
@@ -38,7 +40,7 @@ the encoding of all others, which would empty the cache.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import assert_never
 
 from msgspec import structs
@@ -52,6 +54,8 @@ from accordant.model.forms import (
     replace,
     uniqueness,
 )
+from accordant.model.operations import empty, joined
+from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Action, Assertion, Content, Model, Property, Update
 from accordant.model.tags import padding_invariants
 from accordant.model.term import (
@@ -67,8 +71,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -87,6 +93,7 @@ from accordant.model.term import (
     ite,
     negation,
     summation,
+    symbols_of,
 )
 
 
@@ -97,14 +104,16 @@ def relationalise(model: Model) -> Model:
     (`unique …`, `padded …`) follow. The layouts still speak of the original symbols.
     """
     enums = members(model)
+    collections = {d.sort for d in model.sorts if isinstance(d, ListSort | MapSort)}
+    kept = {BOOL, INT, *enums, *collections}
     relations = {
         symbol: structs.replace(
             symbol, arguments=(*symbol.arguments, symbol.result), result=BOOL, unique=1
         )
         for symbol in model.symbols
-        if symbol.mutable and symbol.result not in (BOOL, INT) and symbol.result not in enums
+        if symbol.mutable and symbol.result not in kept
     }
-    encoder = _Encoder(relations, enums)
+    encoder = _Encoder(relations, enums, collections)
     symbols = tuple(relations.get(symbol, symbol) for symbol in model.symbols)
     declared = tuple(
         structs.replace(p, formula=encoder.formula(p.formula)) for p in model.properties
@@ -121,15 +130,24 @@ def relationalise(model: Model) -> Model:
                 for s in symbols
                 if s.unique and s.mutable
             ),
-            *padding_invariants(model),
+            *(
+                structs.replace(p, formula=encoder.formula(p.formula))
+                if not symbols_of(p.formula).isdisjoint(relations)
+                else p
+                for p in padding_invariants(model)
+            ),
         ),
     )
 
 
 class _Encoder:
     def __init__(
-        self, relations: dict[Symbol, Symbol], members: dict[Sort, tuple[Element, ...]]
+        self,
+        relations: dict[Symbol, Symbol],
+        members: dict[Sort, tuple[Element, ...]],
+        collections: Collection[Sort] = (),
     ) -> None:
+        self.collections = collections
         self.relations = relations
         self.members = members
 
@@ -226,15 +244,18 @@ class _Encoder:
                 )
             case _ if not self._has_reads(value):
                 return value
-            case Arithmetic() | Sum():
+            case Arithmetic() | Sum() | Join() | Operation(operator="+" | "slice" | "length"):
                 return rebuild(value, lambda part: self._value(part, names))
-            case Apply() if value.sort == INT and (available := self._available(value)):
+            case Apply() | Operation() if not (available := self._available(value)):
+                return rebuild(value, lambda part: self._value(part, names))
+            case Apply() | Operation() if value.sort == INT or value.sort in self.collections:
                 read = available[0]
                 variable = names.fresh("value", read.symbol.result)
                 inner = self._value(replace(value, {read: variable}), names)
-                return summation((variable,), ite(self._row(read, variable), inner, ZERO))
-            case Apply() if value.sort == INT or not self._available(value):
-                return rebuild(value, lambda part: self._value(part, names))
+                row = self._row(read, variable)
+                if value.sort == INT:
+                    return summation((variable,), ite(row, inner, ZERO))
+                return joined((variable,), ite(row, inner, empty(value.sort)))
             case _:
                 # An enum-valued function of a read: its members are told apart by formulas.
                 *others, last = self.members[value.sort]
@@ -319,7 +340,7 @@ class _Encoder:
             case Quantified(kind=kind, variables=variables, body=body):
                 inner = self._place(body, positive, names)
                 return forall(variables, inner) if kind == "forall" else exists(variables, inner)
-            case Apply() | Equal() | AtMost():
+            case Apply() | Equal() | AtMost() | Operation():
                 direct = self._direct(term) if not positive else None
                 if direct is not None:
                     return self._place(direct, positive, names)
@@ -328,8 +349,8 @@ class _Encoder:
                 if self._has_reads(term):  # they depend on variables that are bound in the atom
                     return rebuild(term, lambda part: self._value(part, names))
                 return term
-            case Number() | Arithmetic() | Sum():
-                raise ValueError("an integer is no formula")
+            case Number() | Arithmetic() | Sum() | Join():
+                raise ValueError("not a formula")
         assert_never(term)
 
     def _shared(self, term: Term, operands: Iterable[Term]) -> list[Apply]:
@@ -351,7 +372,7 @@ class _Encoder:
             return forall((variable,), implication(row, inner))
         return exists((variable,), conjunction((row, inner)))
 
-    def _direct(self, atom: Apply | Equal | AtMost) -> Term | None:
+    def _direct(self, atom: Apply | Equal | AtMost | Operation) -> Term | None:
         """Return `f(t, s)` for a negative `f(t) = s`: the one-point rule done beforehand."""
         if not isinstance(atom, Equal):
             return None

@@ -33,8 +33,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -189,7 +191,7 @@ class Signature:
                 return f"{{atoms[{len(rule.inner) - 1}]}}"
             case Not() | Implies() | Iff() | Ite():
                 raise AssertionError("not in negation normal form")
-            case Number() | Arithmetic() | AtMost() | Sum():
+            case Number() | Arithmetic() | AtMost() | Sum() | Operation() | Join():
                 raise ValueError("rules have no arithmetic")
         assert_never(term)
 

@@ -183,7 +183,7 @@ def _findings(
     from accordant.prove.prover import Prover, Theory
     from accordant.prove.worker import Setup
 
-    theory = Theory(work.axioms, work.properties, work.model.symbols, work.total, work.members)
+    theory = Theory.of(work)
     alone = (crew is None and jobs <= 1) or len(indices) <= _FEW
     waiting = deque(indices)
     if alone or (crew is None and effort == "glance"):

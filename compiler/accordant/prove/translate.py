@@ -25,8 +25,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -142,8 +144,8 @@ class Translator:
                 return z3.IntVal(value, self.context)
             case Arithmetic() | AtMost():
                 return self._arithmetic(term)
-            case Sum():
-                raise ValueError("a sum must be abstracted before it is translated")
+            case Sum() | Operation() | Join():
+                raise ValueError("sums, lists and maps must be encoded before they are translated")
         assert_never(term)
 
     def _arithmetic(self, term: Arithmetic | AtMost) -> Any:

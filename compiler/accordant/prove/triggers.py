@@ -45,8 +45,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -60,6 +62,7 @@ from accordant.model.term import (
     disjunction,
     free_variables,
     subterms,
+    symbols_of,
 )
 from accordant.prove.translate import Translator
 
@@ -94,6 +97,7 @@ class Matching:
         self._orders = orders
         self._label = ""
         self._made = 0  # functions and atoms that are new
+        self._witnesses: set[Symbol] = set()
 
     def formula(self, term: Term, form: Form, label: str) -> Any:
         """Return what Z3 is given for a formula. `label`: tells its new names from any other's."""
@@ -169,6 +173,7 @@ class Matching:
         for variable in variables:
             self._made += 1
             symbol = Symbol(f"found {self._label} {self._made}", sorts, variable.sort, False)
+            self._witnesses.add(symbol)
             named[variable] = Apply(symbol, tuple(free))
         return named
 
@@ -210,7 +215,7 @@ class Matching:
         values = {
             value: found
             for literal in clause.literals
-            for value in _integer_values(literal)
+            for value in (*self._observed(literal), *_integer_values(literal))
             if (found := free_variables(value) & wanted)
         }
         if not forward or not wanted <= frozenset().union(*assumed.values()):
@@ -233,6 +238,20 @@ class Matching:
                 left -= assumed[best]
             yield [*chosen, *(noticed(v) for v in sorted(left, key=lambda v: v.name))]
 
+    def _observed(self, term: Term, argument: bool = False) -> Iterator[Apply]:
+        """Yield the lists and maps that are read, and then what is read of them.
+
+        A constructed value or a witness does not occur before the clause is instantiated.
+        """
+        if isinstance(term, Quantified):
+            return
+        kind = term.symbol.kind if isinstance(term, Apply) else None
+        for child in children(term):
+            yield from self._observed(child, kind in ("observer", "constructor"))
+        wanted = kind == "observer" or (argument and kind != "constructor")
+        if wanted and isinstance(term, Apply) and term.sort != BOOL and _is_pattern(term):
+            yield from (term,) if self._witnesses.isdisjoint(symbols_of(term)) else ()
+
 
 def _is_flat(atom: Apply) -> bool:
     return not any(isinstance(term, Apply) and term.arguments for term in atom.arguments)
@@ -245,6 +264,8 @@ def _is_pattern(atom: Apply) -> bool:
 
 def _integer_values(term: Term) -> Iterator[Apply]:
     """Yield the applications of integer-valued functions outside of quantifiers."""
+    if isinstance(term, Apply) and term.symbol.kind == "observer" and term.sort == INT:
+        return  # see `Matching._observed`
     if isinstance(term, Apply) and term.sort == INT and _is_pattern(term):
         yield term
     elif not isinstance(term, Quantified):
@@ -264,7 +285,7 @@ def _atoms(literal: Term, positive: bool) -> Iterator[tuple[Apply, bool]]:
             yield literal, positive
         case Var() | Truth() | Element() | Equal() | Implies() | Iff() | Ite() | Quantified():
             return
-        case Number() | Arithmetic() | AtMost() | Sum():
+        case Number() | Arithmetic() | AtMost() | Sum() | Operation() | Join():
             return
         case _:
             assert_never(literal)
