@@ -98,6 +98,7 @@ _BUDGET = 2_000_000  # solver steps of a first attempt; about half a second
 _GLANCE = 100_000  # of a glance at what is easy
 _MATCHING = 500_000  # of an attempt that only matches
 _INSTANCES = 120  # at most so many instances of totality in one attempt
+_ITERATIONS = 4  # of Z3's model-based instantiation with lists or maps, per `_GLANCE` of budget
 _OWN = 5_000  # formulas of tasks that are kept translated
 
 
@@ -224,7 +225,7 @@ class Prover:
             task, effort, near
         )
         if self._collections:
-            attempts = self._with_laws(task, attempts)
+            attempts = iter(dict.fromkeys(self._with_laws(task, attempts)))
         too_few = 0  # the depth of lemmas about sums with which the solver has found a state
         for attempt in attempts:
             left = deadline - time.monotonic()
@@ -270,8 +271,12 @@ class Prover:
         """Yield each attempt with the laws about lists that may carry it, the weakest first."""
         strengths = self._collections.strengths(task.formulas)
         for attempt in attempts:
-            if attempt.form is None and not attempt.horizon and attempt.budget <= _GLANCE:
-                continue  # the laws are outside the decidable fragment
+            if attempt.form is None and not attempt.horizon and Strength.ORDER in strengths:
+                # Left to itself, Z3 runs away with the laws about positions, and ignores its limits.
+                yield replace(attempt, laws=Strength.ORDER)
+                if attempt.budget > _GLANCE:
+                    yield replace(attempt, form="both ways", whole=False)
+                continue
             yield from (replace(attempt, laws=strength) for strength in strengths)
             if attempt.form == "both ways" and attempt.totality:
                 yield replace(attempt, laws=Strength.EXTENSIONAL)
@@ -491,6 +496,8 @@ class Prover:
         solver.set("rlimit", attempt.budget)
         solver.set("random_seed", attempt.seed)
         solver.set("mbqi", attempt.form is None)
+        if self._collections:
+            solver.set("mbqi.max_iterations", _ITERATIONS * attempt.budget // _GLANCE)
         if self._integers and attempt.seed - self._seed in (0, 1, 3, 5):
             solver.set("arith.solver", 2)  # simplex alone: mostly quicker, and it counts its steps
         formulas = attempt.further or task.formulas
