@@ -42,10 +42,26 @@ Predicate: TypeAlias = Callable[[Columns], Term]
 
 @dataclass(frozen=True, slots=True)
 class Loop:
-    """The loops around a statement: their variables, and what holds of these."""
+    """The loops around a statement: their variables, and what holds of these.
+
+    A loop over a list has a round for each of the `positions` of an element, which `placed` gives.
+    That matters only for how often an effect happens.
+    """
 
     variables: tuple[Var, ...] = ()
     condition: Term = TRUE
+    positions: tuple[Var, ...] = ()
+    placed: Term = TRUE
+
+    def extended(self, variables: tuple[Var, ...], *conditions: Term) -> Loop:
+        """Return the loop with more variables and conditions."""
+        condition = conjunction((self.condition, *conditions))
+        return replace(self, variables=self.variables + variables, condition=condition)
+
+    def repeated(self, position: Var, placed: Term) -> Loop:
+        """Return the loop with one more of `positions`."""
+        placed = conjunction((self.placed, placed))
+        return replace(self, positions=(*self.positions, position), placed=placed)
 
 
 @dataclass(frozen=True, slots=True)

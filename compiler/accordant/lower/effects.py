@@ -31,8 +31,9 @@ class Effects:
         receiver: Term | Sort | None = None,
     ) -> None:
         """Add a statement that runs in each round of `loop` in which `path` holds."""
-        condition = conjunction((loop.condition, path))
-        self._found.append((Effect(kind, name, loop.variables, condition, (), receiver), arguments))
+        rounds = (*loop.variables, *loop.positions)
+        condition = conjunction((loop.condition, loop.placed, path))
+        self._found.append((Effect(kind, name, rounds, condition, (), receiver), arguments))
 
     def lowered(self) -> Iterator[Effect]:
         """Yield the effects, as the model has them."""

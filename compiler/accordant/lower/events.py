@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Literal
 
 from accordant.check import checked, types
 from accordant.lower import values
 from accordant.lower.handlers import HandlerScope
-from accordant.lower.storage import flat_shape
+from accordant.lower.shapes import has_set_sort
 from accordant.lower.values import SymbolicValue, unflatten
 from accordant.model.system import FieldParameters
-from accordant.model.term import BOOL
+from accordant.model.tags import well_formed
+from accordant.model.term import BOOL, TRUE, Term, conjuncts, implication
 
 
 def bind_fields(
@@ -18,30 +20,38 @@ def bind_fields(
     fields: tuple[checked.Field, ...],
     patterns: tuple[checked.Pattern, ...],
     padded: bool = False,
+    source: Literal["input", "history", "timer"] = "input",
 ) -> tuple[tuple[FieldParameters, ...], list[SymbolicValue]]:
     """Make the fields of an event parameters of the action; return these, and the values.
 
-    `padded`: the guard will require that they are a row of a tagged history.
+    `padded`: the guard will require that they are a row of a tagged history. The guard says that
+    the columns are a value; for the collections in a `history`, an invariant does.
     """
     parameters: list[FieldParameters] = []
     arguments: list[SymbolicValue] = []
     for field, pattern in zip(fields, patterns, strict=True):
         hint = pattern.binding.name if isinstance(pattern, checked.BindPattern) else field.name
         value: SymbolicValue
-        if isinstance(field.type, types.OptionType):
-            shape = flat_shape(field.type.content)
-            present = scope.names.fresh(f"{hint}_is_some", BOOL)
+        there: Term = TRUE
+        if isinstance(field.type, types.OptionType) and source != "timer":
+            shape = scope.shapes.of(field.type.content)
+            there = present = scope.names.fresh(f"{hint}_is_some", BOOL)
             variables = scope.names.for_shape(shape, hint)
             content = unflatten(shape, variables)
             value = replace(values.option_of(shape, present, content), padded=padded)
             scope.parameters.append(present)
             parameters.append(FieldParameters(variables, present))
+            arguments.append(value)
         else:
-            shape = flat_shape(field.type)
+            shape = scope.shapes.alone(field.type)
             variables = scope.names.for_shape(shape, hint)
             value = scope.of_columns(field.type, variables)
             parameters.append(FieldParameters(variables))
+            arguments.append(value if has_set_sort(field.type) else unflatten(shape, variables))
+        inside = scope.shapes.sorts if source == "input" else {}
+        scope.guard += conjuncts(
+            implication(there, well_formed(inside, shape, variables, scope.names))
+        )
         scope.parameters.extend(variables)
         scope.bind_pattern(pattern, value)
-        arguments.append(value)
     return tuple(parameters), arguments

@@ -7,15 +7,18 @@ in a formula every variable is read from the state as it is.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
 from typing import assert_never
 
 from accordant.check import checked, types, walk
 from accordant.lower import values
+from accordant.lower.context import Context, has_index
 from accordant.lower.counters import Distances
-from accordant.lower.storage import Storage, faulty_symbol, flat_shape, parameter_symbol, set_member
+from accordant.lower.data import Data, is_case, lower_data
+from accordant.lower.histories import Recorded as Recorded
+from accordant.lower.histories import recorded as recorded
+from accordant.lower.shapes import has_set_sort
+from accordant.lower.storage import Storage, faulty_symbol, parameter_symbol
 from accordant.lower.values import (
     Columns,
     MapValue,
@@ -26,13 +29,12 @@ from accordant.lower.values import (
     SetValue,
     SymbolicValue,
     flatten,
-    unflatten,
 )
-from accordant.model.layout import Flat, Leaf, Product, SignatureLayout
-from accordant.model.sorts import OrderedSort, QuorumSort, RoleSort
+from accordant.model import operations
+from accordant.model.sorts import MapSort, OrderedSort, QuorumSort, RoleSort
 from accordant.model.substitute import exists_conjunction
+from accordant.model.tags import padded
 from accordant.model.term import (
-    BOOL,
     FALSE,
     INT,
     ONE,
@@ -41,13 +43,14 @@ from accordant.model.term import (
     Apply,
     Element,
     Number,
+    Operation,
     Sort,
-    Symbol,
     Term,
     Truth,
     Var,
     arithmetic,
     at_most,
+    children,
     conjunction,
     disjunction,
     equal,
@@ -57,27 +60,17 @@ from accordant.model.term import (
     implication,
     ite,
     negation,
+    subterms,
     summation,
 )
 
-_INLINE_FLAGS = 6
-"""Each formula among an atom's arguments doubles it in a proof; beyond this they get variables."""
 
-
-@dataclass(frozen=True, slots=True)
-class Recorded:
-    """A row that a history gets: those of which `row` holds."""
-
-    symbol: Symbol
-    row: Callable[[Columns], Term]
-
-
-class Scope:
+class Scope(Context):
     """What an expression can see.
 
-    `locals` are the values of bindings by their numbers. `node` is the node that steps, in a
-    handler. `own` gives the present values of its variables (and of the protocol's ghosts)
-    by role ("" for the ghosts) and name; what it does not have is read from the state.
+    `node` is the node that steps, in a handler. `own` gives the present values of its variables
+    (and of the protocol's ghosts) by role ("" for the ghosts) and name; what it does not have is
+    read from the state.
     `before` are the same variables before the step, so that what was written is known, and
     `records` the rows that the step has added to histories so far: a formula in a handler sees
     them also where it does not know that a node is the one that steps.
@@ -91,24 +84,15 @@ class Scope:
         own: Mapping[tuple[str, str], SymbolicValue] | None = None,
         before: Mapping[tuple[str, str], SymbolicValue] | None = None,
     ) -> None:
-        self.storage = storage
-        self.names = names
+        super().__init__(storage, names)
         self.node = node
         self.own: Mapping[tuple[str, str], SymbolicValue] = {} if own is None else own
         self.before: Mapping[tuple[str, str], SymbolicValue] = {} if before is None else before
         self.records: list[Recorded] = []
-        self.locals: dict[int, SymbolicValue] = {}
         self._positive = True  # the polarity; it only chooses between equivalent forms
-        self.computes = False  # whether `.next` is a term here: in a handler, outside binders
-        self.reached: tuple[Term, ...] = ()  # conditions under which code evaluates this operand
+        self._quantified: list[SymbolicValue] = []  # see `_same`
 
     # --- terms ---------------------------------------------------------------------------
-
-    def formula(self, expression: checked.Expression) -> Term:
-        """Lower an expression of type `bool`."""
-        value = self.value(expression)
-        assert isinstance(value, Scalar)
-        return value.term
 
     def _negative(self, expression: checked.Expression) -> Term:
         """Lower a formula that stands under a negation."""
@@ -116,16 +100,6 @@ class Scope:
         formula = self.formula(expression)
         self._positive = not self._positive
         return formula
-
-    def term(self, expression: checked.Expression) -> Term:
-        """Lower an expression of a type with a single column."""
-        value = self.value(expression)
-        assert isinstance(value, Scalar)
-        return value.term
-
-    def columns(self, expression: checked.Expression) -> Columns:
-        """Lower an expression of a flat type."""
-        return flatten(self.value(expression))
 
     def value(self, expression: checked.Expression) -> SymbolicValue:
         """Lower any expression but a condition that binds and a question."""
@@ -148,18 +122,19 @@ class Scope:
             case checked.Zero(type=ordered):
                 return Scalar(self._zero(ordered.name))
             case checked.NoneValue(type=option):
-                return values.none_of(flat_shape(option.content))
+                return values.none_of(self.shapes.of(option.content))
             case checked.SomeValue(type=option, content=content):
-                return values.some_of(flat_shape(option.content), self.value(content))
+                return values.some_of(self.shapes.of(option.content), self.packed(content))
             case checked.TupleValue(parts=parts) | checked.RecordValue(parts=parts):
                 return Parts(tuple(self.value(part) for part in parts))
             case checked.SetValue(type=set_type, elements=elements):
-                shape = flat_shape(set_type.element)
-                return values.set_of(shape, [self.value(element) for element in elements])
+                shape = self.shapes.of(set_type.element)
+                return values.set_of(shape, [self.packed(element) for element in elements])
             case checked.Changed(set=set_, operator=operator, value=change):
                 present = self.value(set_)
                 assert isinstance(present, SetValue)
-                return values.changed(present, operator, self.value(change))
+                lowered = self.packed if operator in ("add", "remove") else self.value
+                return values.changed(present, operator, lowered(change))
             case checked.Comprehension():
                 return self._comprehension(expression)
             case checked.FieldOf(subject=subject, index=index):
@@ -177,16 +152,18 @@ class Scope:
                 assert isinstance(table, MapValue)
                 return self.shared(table.at(self.columns(key)), "entry")
             case checked.Call():
+                for argument in filter(has_index, expression.arguments):
+                    self.value(argument)  # code evaluates it even if the function doesn't use it
                 return self.shared(self.value(expression.value), expression.function.name)
             case checked.Conditional():
                 condition = self.formula(expression.condition)
-                with self._given(condition):
+                with self.given(condition):
                     then = self.value(expression.then)
-                with self._given(negation(condition)):
+                with self.given(negation(condition)):
                     otherwise = self.value(expression.otherwise)
                 return self.shared(values.choose(condition, then, otherwise), "chosen")
             case checked.Every():
-                return SetValue(flat_shape(expression.type.element), lambda _: TRUE)
+                return SetValue(self.shapes.of(expression.type.element), lambda _: TRUE)
             case checked.SetOf():
                 return self._set_of(expression)
             case checked.Best():
@@ -198,7 +175,7 @@ class Scope:
             case checked.IntName(role=counted, name=name):
                 if counted is None:
                     return Scalar(Apply(parameter_symbol(name), ()))
-                return Scalar(summation(self.names.for_shape(flat_shape(counted)), ONE))
+                return Scalar(summation(self.names.for_shape(self.shapes.of(counted)), ONE))
             case checked.Arithmetic():
                 left, right = self.term(expression.left), self.term(expression.right)
                 return self.shared(Scalar(arithmetic(expression.operator, left, right)), "number")
@@ -207,17 +184,18 @@ class Scope:
                 low, high = (one, other) if kind == "max" else (other, one)
                 return self.shared(values.choose(self.precedes(low, high), other, one), kind)
             case checked.Size(set=container):
-                row = self.names.for_shape(flat_shape(types.element_type(container.type)))
-                return Scalar(summation(row, ite(self.contains(container, row), ONE, ZERO)))
-            case checked.Sum():
-                with self.binding():
-                    variables, within = self._ranges(expression.ranges, expression.condition)
+                return Scalar(self._size(container))
+            case checked.Sum(ranges=ranges):
+                with self.ranging(ranges, expression.condition, True) as (variables, within):
                     summand = ite(within, self.term(expression.element), ZERO)
                 return Scalar(summation(variables, summand))
             case checked.Match() | checked.Survives():
                 raise AssertionError(f"{type(expression).__name__} is lowered where it stands")
             case _:
-                return Scalar(self._condition(expression))
+                if isinstance(expression, Data):
+                    return lower_data(self, expression)
+                start = len(self.needs)
+                return Scalar(self._atom(start, self._condition(expression)))
 
     def _condition(self, expression: checked.Condition) -> Term:
         match expression:
@@ -225,7 +203,7 @@ class Scope:
                 return negation(self._negative(operand))
             case checked.Logical(operator=operator, left=left, right=right):
                 a = self._negative(left) if operator == "implies" else self.formula(left)
-                with self._given({"or": negation(a), "iff": TRUE}.get(operator, a)):
+                with self.given({"or": negation(a), "iff": TRUE}.get(operator, a)):
                     b = self.formula(right)
                 match operator:
                     case "and":
@@ -253,17 +231,15 @@ class Scope:
                 option = self.value(subject)
                 assert isinstance(option, OptionValue)
                 return values.is_present(option, self.names)
-            case checked.Quantified(kind=kind, bindings=bindings, body=body):
-                with self.binding():
-                    variables = self.bind_fresh(bindings)
-                    inner, met = self.formula(body), self._met(variables)
-                if kind == "forall":
-                    return forall(variables, implication(met, inner))
-                return exists(variables, conjunction((met, inner)))
+            case checked.IsPrefix(left=left, right=right):
+                return operations.prefix(self.term(left), self.term(right))
+            case checked.IsCase():
+                return is_case(self, expression)
+            case checked.Quantified():
+                return self._quantifier(expression)
             case checked.QuantifiedIn(kind=kind, binding=binding, domain=domain, body=body):
-                with self.binding():
-                    each = checked.Range(binding, expression.parts, domain)
-                    variables, member = self._ranges((each,), None)
+                each = checked.Range(binding, expression.parts, domain)
+                with self.ranging((each,), None) as (variables, member):
                     inner = self.formula(body)
                 if kind == "forall":
                     return forall(variables, implication(member, inner))
@@ -282,10 +258,6 @@ class Scope:
 
     # --- parts ---------------------------------------------------------------------------
 
-    def shared(self, value: SymbolicValue, hint: str) -> SymbolicValue:
-        """Return a value in a form that is cheap to use repeatedly; only handlers have one."""
-        return value
-
     def ask(self, expression: checked.AskValue) -> SymbolicValue:
         """Return the application's answer; only handlers ask."""
         raise AssertionError("a question in a formula")
@@ -298,104 +270,66 @@ class Scope:
         """Return the greatest or least element of a set; only handlers compute it."""
         raise AssertionError("`min` or `max` of a set in a formula")
 
-    @contextmanager
-    def binding(self) -> Iterator[None]:
-        """Enter the scope of bound variables. Nested calls of a function bind the same names."""
-        outer = self.locals, self.computes
-        self.locals, self.computes = dict(self.locals), False
-        yield
-        self.locals, self.computes = outer
-
-    @contextmanager
-    def _given(self, condition: Term) -> Iterator[None]:
-        outer, self.reached = self.reached, (*self.reached, condition)
-        yield
-        self.reached = outer
-
     def snapshot(self) -> Scope:
         """Return a scope that goes on seeing what this one sees now."""
         scope = Scope(self.storage, self.names, self.node, dict(self.own), self.before)
         scope.records = list(self.records)
-        scope.locals = dict(self.locals)
+        scope.locals, scope.executes = dict(self.locals), self.executes
         return scope
 
-    def bind_fresh(self, bindings: Sequence[checked.Binding]) -> tuple[Var, ...]:
-        """Bind names to new variables, and return these."""
-        made: list[Var] = []
-        for binding in bindings:
-            shape = flat_shape(binding.type)
-            columns = self.names.for_shape(shape, binding.name)
-            self.locals[binding.number] = self.of_columns(binding.type, columns)
-            made.extend(columns)
-        return tuple(made)
-
-    def of_columns(self, type_: types.Type, columns: Columns) -> SymbolicValue:
-        """Return the value of a flat type, or the set, that the columns stand for."""
-        if isinstance(type_, types.SetType):
-            (term,) = columns
-            return values.element_set(flat_shape(type_.element), set_member(type_), term)
-        return unflatten(flat_shape(type_), columns)
-
-    def bind_pattern(self, pattern: checked.Pattern, value: SymbolicValue) -> None:
-        """Bind the names of a pattern to the parts of a value."""
-        match pattern:
-            case checked.BindPattern(binding=binding):
-                self.locals[binding.number] = value
-            case checked.IgnorePattern():
-                pass
-            case checked.TuplePattern(parts=parts):
-                assert isinstance(value, Parts)
-                for part, inner in zip(parts, value.parts, strict=True):
-                    self.bind_pattern(part, inner)
-            case _:
-                assert_never(pattern)
-
-    def bind_content(self, pattern: checked.Pattern, option: OptionValue) -> tuple[Var, ...]:
-        """Bind a pattern to new variables for the content of an option, and return these."""
-        hint = pattern.binding.name if isinstance(pattern, checked.BindPattern) else None
-        variables = (
-            tuple(self._named(pattern))
-            if isinstance(pattern, checked.TuplePattern)
-            else self.names.for_shape(option.shape, hint)
-        )
-        self.bind_pattern(pattern, unflatten(option.shape, variables))
-        return variables
-
-    def _named(self, pattern: checked.Pattern) -> Iterator[Var]:
-        match pattern:
-            case checked.BindPattern(binding=binding):
-                yield from self.names.for_shape(flat_shape(binding.type), binding.name)
-            case checked.IgnorePattern(type=type_):
-                yield from self.names.for_shape(flat_shape(type_))
-            case checked.TuplePattern(parts=parts):
-                for part in parts:
-                    yield from self._named(part)
-
-    def contains(self, container: checked.Expression, row: Columns) -> Term:
-        """Return the formula that a row is in a set or quorum."""
-        if isinstance(container.type, types.QuorumType):
-            member = self.storage.declared(QuorumSort, container.type.name).member
-            return Apply(member, (*row, self.term(container)))
-        value = self.value(container)
-        assert isinstance(value, SetValue)
-        return value.contains(row)
-
-    def _ranges(
-        self, ranges: Sequence[checked.Range], condition: checked.Expression | None
+    def bind_quantified(
+        self, binding: checked.Binding, nested: bool = False
     ) -> tuple[tuple[Var, ...], Term]:
-        """Bind the names of a generator; return its variables, and which values it yields."""
-        variables: list[Var] = []
-        within: list[Term] = []
-        for one in ranges:
-            row = self.bind_fresh((one.binding,))
-            variables += row
-            if one.parts is not None:
-                self.bind_pattern(one.parts, self.locals[one.binding.number])
-            if one.domain is not None:
-                within.append(self.contains(one.domain, row))
-        if condition is not None:
-            within.append(self.formula(condition))
-        return tuple(variables), conjunction(within)
+        """Bind a name that ranges over its type; return its columns, and that they are a value."""
+        type_ = binding.type
+        shape = self.shapes.of(type_) if nested else self.shapes.alone(type_)
+        columns = self.bind_shaped(binding, shape)
+        infinite = types.has_collection(type_) or types.has_integer(type_)
+        if infinite and not types.is_flat(type_) and (nested or not has_set_sort(type_)):
+            self._quantified.append(self.locals[binding.number])
+        return columns, padded(shape, columns)
+
+    def _quantifier(self, node: checked.Quantified) -> Term:
+        """Lower a quantifier over types.
+
+        A variable for a set ranges over the `SetSort`, unless the set goes into another value,
+        which needs the `MapSort`. That shows only when the body is lowered.
+        """
+        sets = {b for b in node.bindings if Sort(f"nested {b.type}") in self.shapes.sorts}
+        formula, columns = self._quantified_as(node, sets)
+        packed = {
+            argument
+            for term in (subterms(formula) if sets else ())
+            for argument in children(term)[_is_membership(term) :]
+        }
+        nested = {binding for binding in sets if columns[binding][0] in packed}
+        return formula if nested == sets else self._quantified_as(node, nested)[0]
+
+    def _quantified_as(
+        self, node: checked.Quantified, nested: set[checked.Binding]
+    ) -> tuple[Term, dict[checked.Binding, tuple[Var, ...]]]:
+        with self.binding():
+            bound = {b: self.bind_quantified(b, b in nested) for b in node.bindings}
+            variables = [variable for columns, _ in bound.values() for variable in columns]
+            valid = conjunction((self._met(variables), *(holds for _, holds in bound.values())))
+            with self.given(valid, variables):
+                inner = self.formula(node.body)
+        if node.kind == "forall":
+            formula = forall(variables, implication(valid, inner))
+        else:
+            formula = exists(variables, conjunction((valid, inner)))
+        return formula, {binding: columns for binding, (columns, _) in bound.items()}
+
+    def _size(self, container: checked.Expression) -> Term:
+        if isinstance(container, checked.Interval):
+            low, high = self.term(container.start), self.term(container.stop)
+            return ite(at_most(low, high), arithmetic("-", high, low), ZERO)
+        row = self.names.for_shape(self.shapes.of(types.element_type(container.type)))
+        inside = self.contains(container, row)
+        whole = values.packed_set(inside, row)
+        if whole is not None and isinstance(self.shapes.sorts[whole.sort], MapSort):
+            return operations.length(whole)
+        return summation(row, ite(inside, ONE, ZERO))
 
     def _read(self, expression: checked.Read) -> SymbolicValue:
         variable = expression.variable
@@ -450,7 +384,12 @@ class Scope:
             case (checked.Neighbour() as of, other) | (other, checked.Neighbour() as of):
                 return self.is_neighbour(of, self.term(of.subject), self.term(other))
             case _:
-                return values.values_equal(self.value(left), self.value(right), self.names)
+                sides = self.value(left), self.value(right)
+        if any(side is bound for side in sides for bound in self._quantified):
+            # The equation may be the variable's guard, so it has to give each column.
+            shape = self.shapes.of(left.type)
+            return values.all_equal(*(flatten(self.pack(shape, side)) for side in sides))
+        return values.values_equal(*sides, self.names)
 
     def is_neighbour(self, of: checked.Neighbour, subject: Term, other: Term) -> Term:
         """Return the formula that `other` is the next (or previous) value of `subject`."""
@@ -497,25 +436,26 @@ class Scope:
         return exists((chosen,), conjunction((self._met((chosen,)), forall((node,), inside))))
 
     def _set_of(self, expression: checked.SetOf) -> SetValue:
+        self.visit(expression.ranges, expression.condition, expression.element)
         scope = self.snapshot()  # the predicate is asked later, when variables have changed
 
         def contains(row: Columns) -> Term:
-            with scope.binding():
-                variables, within = scope._ranges(expression.ranges, expression.condition)
+            with scope.ranging(expression.ranges, expression.condition) as (variables, within):
                 same = values.all_equal(scope.columns(expression.element), row)
             return exists_conjunction(variables, [same, within])
 
-        return SetValue(flat_shape(expression.type.element), contains)
+        return SetValue(self.shapes.of(expression.type.element), contains)
 
     def _comprehension(self, expression: checked.Comprehension) -> SetValue:
-        shape = flat_shape(expression.type.element)
+        shape = self.shapes.of(expression.type.element)
         scope = self.snapshot()  # the predicate is asked later, when variables have changed
 
         def contains(row: Columns) -> Term:
             variables = scope.bind_fresh(expression.bindings)
             equations = [equal(v, column) for v, column in zip(variables, row, strict=True)]
             condition = scope.formula(expression.condition)
-            return exists_conjunction(variables, [*equations, scope._met(variables), condition])
+            valid = conjunction((scope._met(variables), padded(shape, variables)))
+            return exists_conjunction(variables, [*equations, valid, condition])
 
         return SetValue(shape, contains)
 
@@ -529,96 +469,12 @@ class Scope:
                 layout = self.storage.signature("output", name)
             case _:
                 assert_never(expression.subject)
-        fields = [None if a is None else self.value(a) for a in expression.arguments]
+        arguments = zip(layout.fields, expression.arguments, strict=True)
+        fields = [None if a is None else self.argument(field, a) for field, a in arguments]
         sender = None if expression.sender is None else self.term(expression.sender)
         receiver = None if expression.receiver is None else self.term(expression.receiver)
         return recorded(layout, sender, receiver, fields, self.names, self.records, self._positive)
 
 
-def recorded(
-    layout: SignatureLayout,
-    sender: Term | None,
-    receiver: Term | None,
-    fields: Sequence[SymbolicValue | None],
-    names: Names,
-    records: Sequence[Recorded] = (),
-    positive: bool = False,
-) -> Term:
-    """Return the formula that such a message (request, output) is recorded; None is any.
-
-    `records` are rows that are not in the state yet. Columns that a formula determines have exactly
-    one value, so either quantifier can bind them. It is `forall` where the result is `positive`:
-    then the solver never has to guess a row.
-    """
-    found: list[Term] = []
-    for history in layout.histories:
-        if sender is not None and sender.sort != history.sender:
-            continue
-        if receiver is not None and receiver.sort not in (history.receiver, history.broadcast_to):
-            continue
-        free: list[Var] = []
-
-        def any_of(shape: Flat, hint: str, free: list[Var] = free) -> Columns:
-            made = names.for_shape(shape, hint)
-            free.extend(made)
-            return made
-
-        columns: list[Term] = []
-        columns.extend((sender,) if sender is not None else any_of(Leaf(history.sender), "from"))
-        if history.receiver is not None:
-            columns.extend(
-                (receiver,) if receiver is not None else any_of(Leaf(history.receiver), "to")
-            )
-        conjuncts: list[Term] = []
-        determined: list[Var] = []
-        definitions: list[Term] = []
-        present = iter(history.present)
-        for field, value in zip(layout.fields, fields, strict=True):
-            if field.member is not None and isinstance(value, SetValue) and value.term is None:
-                (term,) = any_of(field.shape, field.name)
-                conjuncts.append(values.is_set(field.member, term, value, names))
-                columns.append(term)
-            elif isinstance(value, SetValue):
-                assert value.term is not None
-                columns.append(value.term)
-            elif not field.optional:
-                columns.extend(any_of(field.shape, field.name) if value is None else flatten(value))
-            elif (some := next(present)) is None:
-                assert value is None or isinstance(value, OptionValue)
-                tagged = None if value is None else values.tagged_columns(value, field.blanks)
-                if tagged is None:
-                    shape = Product((Leaf(BOOL), field.shape))
-                    tagged = any_of(shape, field.name, free if value is None else determined)
-                    if value is not None:
-                        definitions.append(values.is_tagged(value, field.blanks, names, tagged))
-                columns.extend(tagged)
-            elif some:
-                if isinstance(value, OptionValue) and value.content is not None:
-                    row = flatten(value.content)
-                    conjuncts.append(values.is_present(value, names))
-                else:
-                    row = any_of(field.shape, field.name)
-                    if value is not None:
-                        assert isinstance(value, OptionValue)
-                        conjuncts.append(value.some(row))
-                columns.extend(row)
-            elif value is not None:
-                assert isinstance(value, OptionValue)
-                conjuncts.append(negation(values.is_present(value, names)))
-        flags = [
-            i for i, c in enumerate(columns) if c.sort == BOOL and not isinstance(c, Var | Truth)
-        ]
-        for i in flags if len(flags) > _INLINE_FLAGS else ():
-            (flag,) = any_of(Leaf(BOOL), "flag", determined)
-            definitions.append(equivalence(flag, columns[i]))
-            columns[i] = flag
-        row = tuple(columns)
-        added = [record.row(row) for record in records if record.symbol == history.symbol]
-        conjuncts.append(disjunction((Apply(history.symbol, row), *added)))
-        there, defined = exists_conjunction(free, conjuncts), conjunction(definitions)
-        if determined and positive:
-            there = forall(determined, implication(defined, there))
-        elif determined:
-            there = exists(determined, conjunction((defined, there)))
-        found.append(there)
-    return disjunction(found)
+def _is_membership(term: Term) -> bool:
+    return isinstance(term, Operation) and term.operator in ("contains", "length")

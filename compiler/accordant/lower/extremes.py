@@ -8,9 +8,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
 from accordant.check import checked
+from accordant.lower.context import has_index
 from accordant.lower.expressions import Scope
-from accordant.lower.values import SetValue, SymbolicValue, all_equal, flatten, unflatten
+from accordant.lower.values import SymbolicValue, all_equal
 from accordant.model.sorts import OrderedSort
 from accordant.model.term import (
     INT,
@@ -40,21 +43,22 @@ class Extreme:
 
 def extreme(scope: Scope, node: checked.Best) -> Extreme:
     """Describe the result. It is unique unless it is chosen by a key."""
-    set_ = scope.value(node.set)
-    assert isinstance(set_, SetValue)
-    default = None if node.default is None else flatten(scope.value(node.default))
+    set_ = scope.elements(node.set)
+    default = None if node.default is None else scope.columns(node.default)
     best, other, any_ = (scope.names.for_shape(set_.shape, hint) for hint in (node.kind, "x", "x"))
 
     def key(row: tuple[Var, ...]) -> SymbolicValue:
-        element = unflatten(set_.shape, row)
+        element = scope.unpack(set_.shape, row)
         with scope.binding():
-            scope.locals[node.each.binding.number] = element
-            if node.each.parts is not None:
-                scope.bind_pattern(node.each.parts, element)
+            scope.bind_each(node.each, element)
             return element if node.key is None else scope.value(node.key)
 
     low, high = (best, other) if node.kind == "max" else (other, best)
+    start = len(scope.needs)
     beaten = scope.precedes(key(low), key(high))
+    del scope.needs[start:]  # code computes the key of each element, and of nothing else
+    if node.key is not None and has_index(node.key):
+        scope.visit((replace(node.each, domain=node.set),), None, node.key)
     unbeaten = forall(other, implication(set_.contains(other), negation(beaten)))
     inhabited = exists(any_, set_.contains(any_))
     if default is None and node.key is None:  # any fixed value makes the result unique
@@ -62,7 +66,7 @@ def extreme(scope: Scope, node: checked.Best) -> Extreme:
     empty = (negation(inhabited), TRUE if default is None else all_equal(best, default))
     formula = disjunction((conjunction((set_.contains(best), unbeaten)), conjunction(empty)))
     defined = inhabited if node.default is None else TRUE
-    return Extreme(best, unflatten(set_.shape, best), formula, defined)
+    return Extreme(best, scope.unpack(set_.shape, best), formula, defined)
 
 
 def _zero(scope: Scope, variable: Var) -> Term:

@@ -21,18 +21,22 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Literal, assert_never
 
+from msgspec.structs import replace
+
 from accordant.check import checked, types
 from accordant.diagnostics import SpecError
 from accordant.lower.defaults import initial_value
+from accordant.lower.descriptions import eliminated
 from accordant.lower.events import bind_fields
 from accordant.lower.expressions import Scope, recorded
 from accordant.lower.forgeries import forgeries
 from accordant.lower.handlers import HandlerScope
 from accordant.lower.limits import limit_size, too_large
+from accordant.lower.obligations import raising_actions
 from accordant.lower.parameters import parameter_axioms
 from accordant.lower.scenarios import lower_scenario
 from accordant.lower.sharing import NeedsSharing
-from accordant.lower.storage import Storage, build_storage, faulty_symbol, flat_shape
+from accordant.lower.storage import Storage, build_storage, faulty_symbol
 from accordant.lower.updates import define
 from accordant.lower.values import (
     Names,
@@ -49,6 +53,8 @@ from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -63,6 +69,7 @@ from accordant.model.system import (
     Trigger,
     Update,
 )
+from accordant.model.tags import padded, padding_axioms
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -92,15 +99,15 @@ def lower(protocol: checked.Protocol) -> Model:
     storage = build_storage(protocol, _spoken_of(protocol))
     actions: list[Action] = []
     for role in protocol.roles:
-        handled = [_handler_action(storage, role, handler) for handler in role.handlers]
-        actions.extend(handled)
-        actions.extend(_skip_actions(storage, role, handled))
+        own = [a for handler in role.handlers for a in _handler_actions(storage, role, handler)]
+        actions.extend(own)
+        actions.extend(_skip_actions(storage, protocol, role, [a for a in own if not a.raises]))
         crash = _crash_action(storage, protocol, role)
         if crash is not None:
             actions.append(crash)
         if any(byzantine.role == role.type for byzantine in protocol.byzantine):
             actions.extend(forgeries(storage, protocol, role))
-    return Model(
+    model = Model(
         name=protocol.name,
         sorts=storage.sorts,
         symbols=storage.symbols,
@@ -151,8 +158,11 @@ def lower(protocol: checked.Protocol) -> Model:
         ),
         scenarios=tuple(lower_scenario(storage, actions, s) for s in protocol.scenarios),
         byzantine=tuple(_faulty(byzantine) for byzantine in protocol.byzantine),
-        timers=tuple(timer for role in protocol.roles for timer in _timers(role)),
+        timers=tuple(timer for role in protocol.roles for timer in _timers(storage, role)),
     )
+    model = eliminated(storage.shapes, model)
+    model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=storage.symbols)
+    return replace(model, axioms=(*model.axioms, *padding_axioms(model)))
 
 
 def _closed(storage: Storage, body: checked.Expression) -> Term:
@@ -162,10 +172,11 @@ def _closed(storage: Storage, body: checked.Expression) -> Term:
 def _eventuality(storage: Storage, property_: checked.Property) -> system.Eventuality:
     """Lower `forall x: T: a leads to b`, which is checked as an `implies` under its quantifiers."""
     scope, body = Scope(storage, Names()), property_.body
-    variables, names = list[Var](), list[tuple[str, int]]()
+    variables, names, valid = list[Var](), list[tuple[str, int]](), list[Term]()
     while isinstance(body, checked.Quantified):
         for binding in body.bindings:
-            columns = scope.bind_fresh((binding,))
+            columns, holds = scope.bind_quantified(binding)
+            valid.append(holds)
             variables += columns
             names.append((binding.name, len(columns)))
         body = body.body
@@ -173,7 +184,7 @@ def _eventuality(storage: Storage, property_: checked.Property) -> system.Eventu
     return system.Eventuality(
         property_.name,
         tuple(variables),
-        scope.formula(body.left),
+        conjunction((*valid, scope.formula(body.left))),
         scope.formula(body.right),
         (*(role.name for role in property_.without), *property_.timers),
         tuple(names),
@@ -202,7 +213,9 @@ def _spoken_of(protocol: checked.Protocol) -> frozenset[tuple[str, str]]:
 # --- actions ---------------------------------------------------------------------------------
 
 
-def _handler_action(storage: Storage, role: checked.Role, handler: checked.Handler) -> Action:
+def _handler_actions(
+    storage: Storage, role: checked.Role, handler: checked.Handler
+) -> list[Action]:
     with suppress(NeedsSharing, RecursionError, SpecError):  # an error in the spec comes again
         return _lowered(storage, role, handler, sharing=False)
     try:
@@ -213,7 +226,7 @@ def _handler_action(storage: Storage, role: checked.Role, handler: checked.Handl
 
 def _lowered(
     storage: Storage, role: checked.Role, handler: checked.Handler, sharing: bool
-) -> Action:
+) -> list[Action]:
     names = Names()
     node = names.fresh("self", Sort(role.type.name))
     scope = HandlerScope(storage, names, role.type.name, node, handler.span, sharing)
@@ -226,7 +239,7 @@ def _lowered(
         scope.require(equal(present.term, Element(handler.state, present.term.sort)), handler.span)
     _enter_phase(scope, handler.event)
     if handler.guard is not None:
-        scope.require(scope.bound_condition(handler.guard, always=True), handler.guard.span)
+        scope.when(handler.guard)
     scope.run(handler.body, TRUE)
     fired = None
     if isinstance(trigger, system.TimedOut):
@@ -242,33 +255,34 @@ def _lowered(
         parameters=tuple(scope.parameters),
         guard=conjunction(scope.guard),
         updates=tuple(scope.updates()),
-        assertions=tuple(scope.assertions),
+        assertions=tuple(scope.obligations.take()),
         span=handler.span,
         assumption=conjunction(scope.assumptions),
         conditions=tuple(scope.conditions.items()),
         sets=conjunction(scope.sets),
         fresh=tuple(scope.fresh),
         above=conjunction(scope.above),
-        arming=tuple(scope.effects.arming(_timers(role), fired)),
-        restarts=tuple(scope.effects.restarts(_timers(role))),
+        arming=tuple(scope.effects.arming(_timers(storage, role), fired)),
+        restarts=tuple(scope.effects.restarts(_timers(storage, role))),
         effects=tuple(scope.effects.lowered()),
     )
+    raising = list(raising_actions(action, scope.raising))
     for formula in (
-        action.guard,
+        *(one.guard for one in (action, *raising)),
         *(update.value for update in action.updates),
         *(content.formula for content in action.contents),
     ):
         scope.sharing.check(formula)
         limit_size(formula, handler.span)
-    return action
+    return [*raising, action]
 
 
-def _timers(role: checked.Role) -> tuple[system.TimerLayout, ...]:
+def _timers(storage: Storage, role: checked.Role) -> tuple[system.TimerLayout, ...]:
     """Return the timers of a role, each with the relation that says which of them run."""
     sort = Sort(role.type.name)
     found = []
     for timer in role.timers:
-        columns = (leaf for field in timer.fields for leaf in leaves(flat_shape(field.type)))
+        columns = (leaf for field in timer.fields for leaf in leaves(storage.shapes.of(field.type)))
         armed = Symbol(f"armed {sort}.{timer.name}", (sort, *columns), BOOL, mutable=True)
         found.append(system.TimerLayout(timer.name, sort, armed, not role.never_crashes))
     return tuple(found)
@@ -300,7 +314,9 @@ def _trigger(scope: HandlerScope, event: checked.Event) -> Trigger:
             layout = scope.storage.signature("message", message.name)
             (sender,) = scope.bind_fresh((event.sender,))
             scope.parameters.append(sender)
-            fields, arguments = bind_fields(scope, message.fields, patterns, layout.tagged)
+            fields, arguments = bind_fields(
+                scope, message.fields, patterns, layout.tagged, "history"
+            )
             node = scope.stepping
             scope.guard.append(recorded(layout, sender, node, arguments, scope.names))
             return system.Received(message.name, sender, fields)
@@ -310,7 +326,7 @@ def _trigger(scope: HandlerScope, event: checked.Event) -> Trigger:
             scope.remember(layout, arguments)
             return system.Requested(request.name, fields)
         case checked.TimeoutEvent(timer=timer, patterns=patterns):
-            fields, _ = bind_fields(scope, timer.fields, patterns)
+            fields, _ = bind_fields(scope, timer.fields, patterns, source="timer")
             return system.TimedOut(timer.name, fields)
         case checked.StartEvent():
             return system.Started()
@@ -334,7 +350,7 @@ def _crash_action(
     for variable in role.variables:
         if variable.kind == "volatile" and not role.stops:
             place = (role.type.name, variable.name)
-            scope.now[place] = initial_value(storage, variable)
+            scope.now[place] = initial_value(storage, variable, names)
     if role.states and not role.state_durable and not role.stops:
         assert role.initial_state is not None
         scope.now[role.type.name, "state"] = _state_value(role.type.name, role.initial_state)
@@ -375,7 +391,7 @@ def _crashes_in_a_scenario(protocol: checked.Protocol, role: checked.Role) -> bo
 
 
 def _skip_actions(
-    storage: Storage, role: checked.Role, handled: Sequence[Action]
+    storage: Storage, protocol: checked.Protocol, role: checked.Role, handled: Sequence[Action]
 ) -> Iterator[Action]:
     """Yield the actions by which a node is up though no start or recover handler is enabled."""
     triggers: tuple[tuple[str, str, Trigger], ...] = (
@@ -401,6 +417,8 @@ def _skip_actions(
         if negation(due) in disabled:
             continue  # a handler that takes the event whatever the state is
         scope.now[place] = Scalar(Element("Up", present.term.sort))
+        results = {question.name: question.result for question in protocol.questions}
+        answers = [padded(storage.shapes.of(results[c.name]), c.variables) for c in scope.choices]
         yield Action(
             name=f"{role.type.name}.skip_{event}",
             role=role.type.name,
@@ -410,7 +428,7 @@ def _skip_actions(
             choices=tuple(scope.choices),
             contents=(),
             parameters=tuple(scope.parameters),
-            guard=conjunction((due, *disabled)),
+            guard=conjunction((due, *answers, *disabled)),
             updates=tuple(scope.updates()),
             assertions=(),
             span=role.span,
@@ -459,8 +477,9 @@ def _initial(storage: Storage, protocol: checked.Protocol) -> Iterator[Update]:
     ]
     owners.append((storage.ghosts, protocol.ghosts, None))
     for layout, variables, role in owners:
+        own_names = {variable.name: Names() for variable in layout.variables}
         initial = {
-            variable.name: initial_value(storage, variable)
+            variable.name: initial_value(storage, variable, own_names[variable.name])
             for variable in variables
             if variable.kind != "const"
         }
@@ -472,7 +491,7 @@ def _initial(storage: Storage, protocol: checked.Protocol) -> Iterator[Update]:
         for stored_variable in layout.variables:
             if stored_variable.kind == "const":
                 continue
-            names = Names()
+            names = own_names[stored_variable.name]
             formals = () if layout.sort is None else (names.fresh("n", layout.sort),)
             value = initial[stored_variable.name]
             for symbol, columns, term in define(stored_variable.stored, formals, value, names):
@@ -499,6 +518,8 @@ def _axioms(declaration: DeclaredSort) -> Iterator[Axiom]:
             formula = forall((x,), equal(x, Apply(the, ())))
             yield Axiom(f"{sort}: single", formula, "single", declaration.span)
         case RoleSort() | OpaqueSort() | EnumSort() | QuorumSort() | SetSort() | IntegerSort():
+            pass
+        case ListSort() | MapSort():
             pass
         case _:
             assert_never(declaration)

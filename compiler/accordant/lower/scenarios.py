@@ -4,68 +4,99 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from accordant.check import checked, types
+from accordant.check import checked, types, walk
+from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.lower.expressions import Scope
-from accordant.lower.storage import Storage, flat_shape
+from accordant.lower.storage import Storage
 from accordant.lower.values import Names
 from accordant.model import system
-from accordant.model.layout import leaves
+from accordant.model.layout import Variant, leaves
 from accordant.model.system import Action, GivenField, Trigger
-from accordant.model.term import Term, Var
+from accordant.model.term import TRUE, Element, Term, Var
 
 
 def lower_scenario(
     storage: Storage, actions: Sequence[Action], scenario: checked.Scenario
 ) -> system.Scenario:
     """Return the scenario over the actions of its protocol's model."""
-    scope = Scope(storage, Names())
+    scope, shapes = Scope(storage, Names()), storage.shapes
+    fields = {  # the names that stand for a whole field
+        value.binding.number
+        for item in scenario.steps
+        if isinstance(item, checked.GivenStep)
+        for value in item.values
+        if isinstance(value, checked.Local)
+    }
     columns: dict[int, tuple[Var, ...]] = {}  # of each name, by the number of its binding
     for binding in (*scenario.nodes, *scenario.values):
-        variables = scope.names.for_shape(flat_shape(binding.type), binding.name)
-        columns[binding.number] = variables
-        scope.locals[binding.number] = scope.of_columns(binding.type, variables)
+        shape = (shapes.alone if binding.number in fields else shapes.of)(binding.type)
+        columns[binding.number] = scope.bind_shaped(binding, shape)
 
     def node(binding: checked.Binding) -> Var:
         return columns[binding.number][0]
 
+    def is_open(node: object) -> bool:
+        return isinstance(node, checked.Local) and node.binding.number not in columns
+
     def value(expression: checked.Expression) -> tuple[Term | None, ...]:
+        if not any(map(is_open, walk.everything(expression))):
+            return scope.columns(expression)
+        shape = shapes.of(expression.type)
         match expression:
-            case checked.Local(binding=binding):
-                shape = flat_shape(binding.type)
-                return columns.get(binding.number) or (None,) * len(leaves(shape))
+            case checked.Local():
+                return (None,) * len(leaves(shape))
             case checked.TupleValue(parts=parts) | checked.RecordValue(parts=parts):
                 return tuple(column for part in parts for column in value(part))
-            case _:
-                return scope.columns(expression)
-
-    def given(field: checked.Field, expression: checked.Expression | None) -> GivenField:
-        type_ = field.type.content if isinstance(field.type, types.OptionType) else field.type
-        match expression:
             case checked.SomeValue(content=content):
-                return GivenField(value(content), present=True)
-            case None | checked.NoneValue():
-                open_ = (None,) * len(leaves(flat_shape(type_)))
-                return GivenField(open_, None if expression is None else False)
+                return (TRUE, *value(content))
+            case checked.UnionValue(case=case, parts=parts):
+                assert isinstance(shape, Variant)
+                own = [column for part in parts for column in value(part)]
+                cases = shape.split(shape.blanks)
+                payload = (
+                    c for name, _, rest in cases for c in (own if name == case.name else rest)
+                )
+                return (Element(case.name, shape.tag), *payload)
             case _:
-                return GivenField(value(expression))
+                message = "`_` can't stand for a part of a list, set or map"
+                help_ = "give the part a name, or write `_` for the whole collection"
+                raise SpecError((Diagnostic(Code.TYPE_MISMATCH, message, expression.span, help_),))
+
+    def given(
+        field: checked.Field, expression: checked.Expression | None, timer: bool
+    ) -> GivenField:
+        shape, optional = shapes.alone(field.type), False
+        if isinstance(field.type, types.OptionType) and not timer:
+            shape, optional = shapes.of(field.type.content), True
+        if expression is None or is_open(expression):
+            return GivenField((None,) * len(leaves(shape)))
+        if isinstance(expression, checked.NoneValue) and optional:
+            return GivenField((None,) * len(leaves(shape)), present=False)
+        if isinstance(expression, checked.SomeValue) and optional:
+            return GivenField(value(expression.content), present=True)
+        if isinstance(expression, checked.Local):
+            return GivenField(columns[expression.binding.number])
+        return GivenField(value(expression))
 
     def step(item: checked.GivenStep | checked.OpenSteps) -> system.GivenStep | system.OpenSteps:
         if isinstance(item, checked.OpenSteps):
             return system.OpenSteps(tuple(node(n) for n in item.nodes), item.span)
         stepping = node(item.node)
         sender = None if item.sender is None else node(item.sender)
-        fields = () if isinstance(item.event, str) else item.event.fields
+        declared = () if isinstance(item.event, str) else item.event.fields
+        timer = isinstance(item.event, checked.Timer)
         return system.GivenStep(
             stepping,
             tuple(
                 action.name
                 for action in actions
                 if action.role == stepping.sort.name
+                and not action.raises
                 and isinstance(action.trigger, system.Forged) == item.forged
                 and _takes(action.trigger, item.event, sender)
             ),
             sender,
-            tuple(given(f, e) for f, e in zip(fields, item.values, strict=True)),
+            tuple(given(f, e, timer) for f, e in zip(declared, item.values, strict=True)),
             item.span,
         )
 

@@ -25,6 +25,7 @@ from accordant.model.term import (
     Equal,
     Iff,
     Ite,
+    Operation,
     Term,
     Truth,
     Var,
@@ -109,7 +110,7 @@ def _expanded(term: Term) -> tuple[int, int]:
         cases, size = parts[1][0] + parts[2][0], size + parts[0][1]
     elif isinstance(term, Iff):
         size *= 2
-    elif isinstance(term, Apply | Equal | Arithmetic | AtMost):
+    elif isinstance(term, Apply | Equal | Arithmetic | AtMost | Operation):
         cases = prod(own for own, _ in parts)
         size = cases + sum(size * cases // own for own, size in parts)
     if term.sort == BOOL:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import product
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 
 from accordant.check import checked, types
 from accordant.check.suggestions import snake_case
+from accordant.lower.shapes import Shapes, has_set_sort
 from accordant.model.layout import (
     FieldLayout,
     Flat,
@@ -25,7 +27,9 @@ from accordant.model.layout import (
     StoredOption,
     StoredProduct,
     StoredSet,
+    StoredVariant,
     VariableLayout,
+    Variant,
     field_sorts,
     leaves,
     symbols_in,
@@ -41,8 +45,7 @@ from accordant.model.sorts import (
     SetSort,
     SortKind,
 )
-from accordant.model.tags import blank_of
-from accordant.model.term import BOOL, FALSE, INT, Apply, Sort, Symbol, SymbolKind, Term
+from accordant.model.term import BOOL, INT, Sort, Symbol, SymbolKind
 
 PHASES = ("Fresh", "Down", "Up")
 """The phases of a node whose role handles `start` or `recover`: before its first step, after
@@ -57,30 +60,7 @@ number doubles with each option, so beyond this the options are tagged (see `mod
 
 def flat_shape(type_: types.Type) -> Flat:
     """Return the columns of a flat type; of a set, the one column of the sort of such sets."""
-    match type_:
-        case types.BoolType():
-            return Leaf(BOOL)
-        case types.IntType():
-            return Leaf(INT)
-        case types.RecordType(name=name, fields=fields):
-            return Product(
-                tuple(flat_shape(t) for _, t in fields), name, tuple(field for field, _ in fields)
-            )
-        case types.TupleType(parts=parts):
-            return Product(tuple(flat_shape(part) for part in parts))
-        case (
-            types.EnumType(name=name)
-            | types.RoleType(name=name)
-            | types.OpaqueType(name=name)
-            | types.OrderedType(name=name)
-            | types.QuorumType(name=name)
-        ):
-            return Leaf(Sort(name))
-        case types.SetType():
-            return Leaf(set_sort(type_))
-        case types.OptionType() | types.MapType():
-            raise AssertionError(f"not flat: {type_}")
-    assert_never(type_)
+    return Shapes().alone(type_)
 
 
 def set_sort(type_: types.SetType) -> Sort:
@@ -102,34 +82,57 @@ def store(
     mutable: bool,
     declared: str = "",
     holder: str = "",
+    shapes: Shapes | None = None,
 ) -> Stored:
     """Lay out a variable of `type_` whose symbols' first columns are `prefix`."""
+    shapes = shapes or Shapes()
 
     def symbol(columns: tuple[Sort, ...], result: Sort = BOOL, unique: int = 0) -> Symbol:
         return Symbol(name, prefix + columns, result, mutable, unique, "variable", declared, holder)
 
     def part(suffix: str, inner: types.Type, keys: tuple[Sort, ...] = ()) -> Stored:
-        return store(name + suffix, inner, prefix + keys, mutable, declared, holder)
+        return store(name + suffix, inner, prefix + keys, mutable, declared, holder, shapes)
 
     match type_:
         case types.OptionType(content=content):
-            shape = flat_shape(content)
+            shape = shapes.of(content)
             return StoredOption(symbol(leaves(shape), unique=len(leaves(shape))), shape)
         case types.SetType(element=element):
-            shape = flat_shape(element)
+            shape = shapes.of(element)
             return StoredSet(symbol(leaves(shape)), shape)
         case types.MapType(key=key, value=value):
-            shape = flat_shape(key)
+            shape = shapes.of(key)
             return StoredMap(shape, part("", value, leaves(shape)))
         case types.RecordType(name=record, fields=fields):
             stored = tuple(part(f".{field}", t) for field, t in fields)
             return StoredProduct(stored, record, tuple(field for field, _ in fields))
         case types.TupleType(parts=parts):
             return StoredProduct(tuple(part(f".{i}", t) for i, t in enumerate(parts)))
+        case types.UnionType():
+            shape = shapes.of(type_)
+            assert isinstance(shape, Variant)
+            columns = zip(_column_names(name, shape), leaves(shape), strict=True)
+            symbols = (replace(symbol((), sort), name=own) for own, sort in columns)
+            return StoredVariant(tuple(symbols), shape)
         case _:
-            shape = flat_shape(type_)
+            shape = shapes.of(type_)
             assert isinstance(shape, Leaf)
             return StoredLeaf(symbol((), shape.sort))
+
+
+def _column_names(name: str, shape: Flat) -> Iterator[str]:
+    match shape:
+        case Leaf():
+            yield name
+        case Product(parts=parts, names=names):
+            for index, part in enumerate(parts):
+                yield from _column_names(f"{name}.{names[index] if names else index}", part)
+        case Variant(cases=cases, labels=labels):
+            yield name
+            for label, case in zip(labels, cases, strict=True):
+                yield from _column_names(f"{name}.{'some' if label is True else label}", case)
+        case _:
+            assert_never(shape)
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,7 +142,7 @@ class Storage:
     `variables`: by the role's name ("" for the protocol's ghosts) and the variable's. The
     present state of a role is its variable `state`, its phase `phase`: neither can clash,
     since both are reserved words of the language. `histories` only hold what can be sent or
-    is spoken of.
+    is spoken of. Lowering may need more `sorts`, which `shapes` then has.
     """
 
     sorts: tuple[DeclaredSort, ...]
@@ -149,6 +152,7 @@ class Storage:
     requests: tuple[SignatureLayout, ...]
     outputs: tuple[SignatureLayout, ...]
     faulty: tuple[Symbol, ...] = ()
+    shapes: Shapes = dataclasses.field(default_factory=Shapes, compare=False)
 
     def declaration(self, name: str) -> DeclaredSort:
         """Return the declaration of a sort."""
@@ -186,7 +190,7 @@ class Storage:
     def symbols(self) -> tuple[Symbol, ...]:
         """All symbols, rigid ones first."""
         found: dict[Symbol, None] = dict.fromkeys(self.faulty)
-        for declaration in self.sorts:
+        for declaration in (*self.shapes.sorts.values(), *self.sorts):
             found.update(dict.fromkeys(declaration.symbols))
         for layout in (*self.roles, self.ghosts):
             for variable in layout.variables:
@@ -201,24 +205,27 @@ def build_storage(protocol: checked.Protocol, recorded: frozenset[tuple[str, str
 
     They are given as `("request", name)` and `("output", name)`.
     """
-    sorts = {declaration.sort: declaration for declaration in _sorts(protocol)}
-    messages = tuple(_message_layout(message, sorts) for message in protocol.messages)
+    shapes = Shapes(_sorts(protocol))
+    messages = tuple(_message_layout(message, shapes) for message in protocol.messages)
     requests = tuple(
-        _spoken_layout("requested", request, ("request", request.name) in recorded, sorts)
+        _spoken_layout("requested", request, ("request", request.name) in recorded, shapes)
         for request in protocol.requests
     )
     outputs = tuple(
-        _spoken_layout("output", output, ("output", output.name) in recorded, sorts)
+        _spoken_layout("output", output, ("output", output.name) in recorded, shapes)
         for output in protocol.outputs
     )
+    roles = tuple(_role_layout(role, shapes) for role in protocol.roles)
+    ghosts = tuple(_variable_layout(variable, (), shapes) for variable in protocol.ghosts)
     return Storage(
-        sorts=tuple(sorts.values()),
-        roles=tuple(_role_layout(role) for role in protocol.roles),
-        ghosts=RoleLayout("", None, False, tuple(_variable_layout(v, ()) for v in protocol.ghosts)),
+        sorts=tuple(shapes.sorts.values()),
+        roles=roles,
+        ghosts=RoleLayout("", None, False, ghosts),
         messages=messages,
         requests=requests,
         outputs=outputs,
         faulty=tuple(faulty_symbol(byzantine.role.name) for byzantine in protocol.byzantine),
+        shapes=shapes,
     )
 
 
@@ -264,6 +271,9 @@ def _sorts(protocol: checked.Protocol) -> Iterator[DeclaredSort]:
         # Code sorts by `repr`, in which a colon follows the member's name in upper case.
         order = tuple(sorted(enum.members, key=lambda member: f"{snake_case(member).upper()}:"))
         yield EnumSort(Sort(enum.name), enum.members, span=enum.span, pick_order=order)
+    for union in protocol.unions:
+        labels = tuple(case.name for case in union.cases)
+        yield EnumSort(Sort(union.name), labels, span=union.span, pick_order=tuple(sorted(labels)))
     for role in protocol.roles:
         if role.states:
             members = tuple(state.name for state in role.states)
@@ -310,7 +320,7 @@ def _set_types(protocol: checked.Protocol) -> tuple[types.SetType, ...]:
             case _:
                 continue
         found.update(dict.fromkeys(t for t in typed if isinstance(t, types.SetType)))
-    return tuple(found)
+    return tuple(filter(has_set_sort, found))
 
 
 _PHASE_SORT = Sort("phase")
@@ -327,16 +337,18 @@ def _has_phase(role: checked.Role) -> bool:
     )
 
 
-def _variable_layout(variable: checked.Variable, prefix: tuple[Sort, ...]) -> VariableLayout:
+def _variable_layout(
+    variable: checked.Variable, prefix: tuple[Sort, ...], shapes: Shapes
+) -> VariableLayout:
     role, name = "" if variable.role is None else variable.role.name, variable.name
     mutable = variable.kind != "const"
-    stored = store(f"{role or 'ghost'}.{name}", variable.type, prefix, mutable, name, role)
+    stored = store(f"{role or 'ghost'}.{name}", variable.type, prefix, mutable, name, role, shapes)
     return VariableLayout(variable.name, variable.kind, stored, variable.span)
 
 
-def _role_layout(role: checked.Role) -> RoleLayout:
+def _role_layout(role: checked.Role, shapes: Shapes) -> RoleLayout:
     sort = Sort(role.type.name)
-    variables = [_variable_layout(variable, (sort,)) for variable in role.variables]
+    variables = [_variable_layout(variable, (sort,), shapes) for variable in role.variables]
     controls: list[tuple[str, Sort]] = []
     if role.states:
         controls.append(("state", _state_sort(role)))
@@ -349,36 +361,23 @@ def _role_layout(role: checked.Role) -> RoleLayout:
     return RoleLayout(role.type.name, sort, role.single, tuple(variables))
 
 
-def _field_layouts(fields: tuple[checked.Field, ...]) -> tuple[FieldLayout, ...]:
-    return tuple(
-        FieldLayout(field.name, flat_shape(field.type.content), optional=True)
-        if isinstance(field.type, types.OptionType)
-        else FieldLayout(
-            field.name,
-            flat_shape(field.type),
-            optional=False,
-            member=set_member(field.type) if isinstance(field.type, types.SetType) else None,
-        )
-        for field in fields
-    )
+def _field_layouts(fields: tuple[checked.Field, ...], shapes: Shapes) -> tuple[FieldLayout, ...]:
+    def layout(name: str, type_: types.Type) -> FieldLayout:
+        if isinstance(type_, types.OptionType):
+            return FieldLayout(name, shapes.of(type_.content), optional=True)
+        if isinstance(type_, types.SetType) and has_set_sort(type_):
+            return FieldLayout(name, shapes.alone(type_), optional=False, member=set_member(type_))
+        return FieldLayout(name, shapes.of(type_), optional=False)
+
+    return tuple(layout(field.name, field.type) for field in fields)
 
 
-def _with_blanks(
-    fields: tuple[FieldLayout, ...], sorts: dict[Sort, DeclaredSort]
-) -> tuple[FieldLayout, ...]:
-    """Give blanks to the options if they are to be tagged, and declare these in `sorts`."""
-
-    def blank(sort: Sort) -> Term:
-        found = FALSE if sort == BOOL else blank_of(sorts[sort])
-        if found is None:
-            found = Apply(Symbol(f"blank {sort}", (), sort, mutable=False), ())
-            sorts[sort] = replace(sorts[sort], blank=found.symbol)
-        return found
-
+def _with_blanks(fields: tuple[FieldLayout, ...], shapes: Shapes) -> tuple[FieldLayout, ...]:
+    """Give blanks to the options if they are to be tagged."""
     if sum(field.optional for field in fields) <= SPLIT_OPTIONS:
         return fields
     return tuple(
-        replace(field, blanks=tuple(map(blank, leaves(field.shape)))) if field.optional else field
+        replace(field, blanks=shapes.blanks(field.shape)) if field.optional else field
         for field in fields
     )
 
@@ -404,8 +403,8 @@ def _histories(
         yield History(symbol, sender, receiver, broadcast_to, present)
 
 
-def _message_layout(message: checked.Message, sorts: dict[Sort, DeclaredSort]) -> SignatureLayout:
-    fields = _with_blanks(_field_layouts(message.fields), sorts)
+def _message_layout(message: checked.Message, shapes: Shapes) -> SignatureLayout:
+    fields = _with_blanks(_field_layouts(message.fields, shapes), shapes)
     histories: list[History] = []
     for channel in message.channels:
         sender, receiver = Sort(channel.sender.name), Sort(channel.receiver.name)
@@ -419,12 +418,12 @@ def _spoken_layout(
     kind: SymbolKind,
     signature: checked.Request | checked.Output,
     recorded: bool,
-    sorts: dict[Sort, DeclaredSort],
+    shapes: Shapes,
 ) -> SignatureLayout:
-    fields = _field_layouts(signature.fields)
+    fields = _field_layouts(signature.fields, shapes)
     histories: list[History] = []
     if recorded:
-        fields = _with_blanks(fields, sorts)
+        fields = _with_blanks(fields, shapes)
         for role in signature.roles:
             sort, of = Sort(role.name), f".{role.name}" if len(signature.roles) > 1 else ""
             histories.extend(_histories(kind, signature.name, of, fields, sort, None, None))

@@ -12,6 +12,7 @@ from accordant.lower.values import (
     Scalar,
     SetValue,
     SymbolicValue,
+    flatten,
 )
 from accordant.model.layout import (
     Stored,
@@ -20,6 +21,7 @@ from accordant.model.layout import (
     StoredOption,
     StoredProduct,
     StoredSet,
+    StoredVariant,
 )
 from accordant.model.substitute import substitute
 from accordant.model.term import (
@@ -57,6 +59,9 @@ def define(
         case StoredMap(key=key, value=inner_stored), MapValue() as mapping:
             row = names.for_shape(key)
             yield from define(inner_stored, formals + row, mapping.at(row), names)
+        case StoredVariant(symbols=symbols), Parts():
+            for symbol, term in zip(symbols, flatten(value), strict=True):
+                yield symbol, formals, term
         case _:
             raise AssertionError("a value of another type than its place")
 

@@ -2,7 +2,9 @@
 
 A scalar is a term. An option is the predicate that holds of its content, a set the predicate
 that holds of its elements, a map a function from key columns to values: so every type of the
-language is first order, and merging two branches is if-then-else pushed to the leaves.
+language is first order, and merging two branches is if-then-else pushed to the leaves. A list is a
+scalar, and a union the `Parts` of its columns. Contents, elements and keys are given by their
+columns: see `packing`.
 """
 
 from __future__ import annotations
@@ -23,13 +25,17 @@ from accordant.model.layout import (
     StoredOption,
     StoredProduct,
     StoredSet,
+    StoredVariant,
+    Variant,
     leaves,
 )
 from accordant.model.substitute import substitute
+from accordant.model.tags import padded
 from accordant.model.term import (
     FALSE,
     TRUE,
     Apply,
+    Operation,
     Symbol,
     Term,
     Var,
@@ -39,6 +45,7 @@ from accordant.model.term import (
     equivalence,
     exists,
     forall,
+    free_among,
     implication,
     ite,
     negation,
@@ -67,6 +74,7 @@ class OptionValue:
 
     `content` is the content where it is known that there is one; `absent` says it is known
     that there is none. `padded`: where it is none, the columns of `content` are blank.
+    `nested`: it was read from the columns of another value.
     """
 
     shape: Flat
@@ -74,18 +82,21 @@ class OptionValue:
     content: SymbolicValue | None = None
     present: Term | None = None
     padded: bool = False
+    nested: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class SetValue:
     """`contains(columns)` holds of the elements.
 
-    `term`: the element of a sort of sets that stands for it, if it is known to be one.
+    `term`: the element of a sort of sets that stands for it, if it is known to be one. `list`: the
+    list whose elements it has, where a list is used as a source.
     """
 
     shape: Flat
     contains: Callable[[Columns], Term]
     term: Term | None = None
+    list: Term | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,6 +134,8 @@ def unflatten(shape: Flat, columns: Columns) -> SymbolicValue:
                 values.append(unflatten(part, columns[start : start + width]))
                 start += width
             return Parts(tuple(values))
+        case Variant():
+            return Parts(tuple(map(Scalar, columns)))
 
 
 def all_equal(left: Columns, right: Columns) -> Term:
@@ -184,13 +197,26 @@ def is_tagged(option: OptionValue, blanks: Columns, names: Names, row: Columns) 
     return conjunction((equivalence(tag, is_present(option, names)), filled))
 
 
-def as_tagged(option: OptionValue, blanks: Columns, names: Names, row: Columns) -> Term:
-    """Return `is_tagged` for a row that is written, with an equation per column if possible."""
+def filled_columns(option: OptionValue, blanks: Columns, names: Names) -> Columns | None:
+    """Return the tag and payload of an option, if its content is known."""
     columns = tagged_columns(option, blanks)
     if columns is None and option.content is not None:
         tag, pairs = is_present(option, names), zip(flatten(option.content), blanks, strict=True)
         columns = (tag, *(ite(tag, column, blank) for column, blank in pairs))
+    return columns
+
+
+def as_tagged(option: OptionValue, blanks: Columns, names: Names, row: Columns) -> Term:
+    """Return `is_tagged` for a row that is written, with an equation per column if possible."""
+    columns = filled_columns(option, blanks, names)
     return is_tagged(option, blanks, names, row) if columns is None else all_equal(row, columns)
+
+
+def packed_set(holds: Term, row: tuple[Var, ...]) -> Term | None:
+    """Return the list or map of which a formula says just that it contains `row`."""
+    if isinstance(holds, Operation) and holds.operator == "contains" and holds.arguments[1:] == row:
+        return None if free_among(row, holds.arguments[0]) else holds.arguments[0]
+    return None
 
 
 def set_of(shape: Flat, elements: Iterable[SymbolicValue]) -> SetValue:
@@ -251,6 +277,12 @@ def values_equal(left: SymbolicValue, right: SymbolicValue, names: Names) -> Ter
                     return other.some(flatten(one.content))
                 if one.present == FALSE:
                     return negation(is_present(other, names))
+            for one, other in ((a, b), (b, a)):
+                if one.nested and one.content is not None and one.present is not None:
+                    content, there = flatten(one.content), is_present(other, names)
+                    if other.nested and other.content is not None:
+                        return all_equal((one.present, *content), (there, *flatten(other.content)))
+                    return ite(one.present, other.some(content), negation(there))
             row = names.for_shape(a.shape)
             return forall(row, equivalence(a.some(row), b.some(row)))
         case SetValue() as a, SetValue() as b:
@@ -260,7 +292,8 @@ def values_equal(left: SymbolicValue, right: SymbolicValue, names: Names) -> Ter
             return forall(row, equivalence(a.contains(row), b.contains(row)))
         case MapValue() as a, MapValue() as b:
             row = names.for_shape(a.key)
-            return forall(row, values_equal(a.at(row), b.at(row), names))
+            same = values_equal(a.at(row), b.at(row), names)
+            return forall(row, implication(padded(a.key, row), same))
     raise AssertionError("values of different types")
 
 
@@ -291,7 +324,8 @@ def choose(condition: Term, then: SymbolicValue, otherwise: SymbolicValue) -> Sy
                 else None
             )
             some = cache(lambda row: ite(condition, o.some(row), p.some(row)))
-            return OptionValue(o.shape, some, content, present)
+            nested = o.nested and p.nested
+            return OptionValue(o.shape, some, content, present, nested, nested)
         case SetValue() as s, SetValue() as t:
             contains = cache(lambda row: ite(condition, s.contains(row), t.contains(row)))
             return SetValue(s.shape, contains)
@@ -313,6 +347,8 @@ def substitute_in(value: SymbolicValue, mapping: Mapping[Var, Term]) -> Symbolic
                 lambda row: substitute(o.some(row), mapping),
                 None if o.content is None else substitute_in(o.content, mapping),
                 None if o.present is None else substitute(o.present, mapping),
+                o.nested,
+                o.nested,
             )
         case SetValue() as s:
             return SetValue(
@@ -338,4 +374,6 @@ def read(stored: Stored, prefix: Columns) -> SymbolicValue:
             return SetValue(element, lambda row: Apply(symbol, prefix + row))
         case StoredMap(key=key, value=value):
             return MapValue(key, lambda row: read(value, prefix + row))
+        case StoredVariant(symbols=symbols):
+            return Parts(tuple(Scalar(Apply(symbol, prefix)) for symbol in symbols))
     assert_never(stored)

@@ -30,6 +30,8 @@ def operation(operator: Function, arguments: Iterable[Term], sort: Sort, positio
         return TRUE
     if operator == "+" and is_empty(arguments[1]):
         return arguments[0]
+    if operator == "slice" and arguments[1:] == (ZERO, length(arguments[0])):
+        return arguments[0]
     if arguments and type(first := arguments[0]) is Operation:
         match operator, first.operator:
             case ("+" | "get", "empty"):

@@ -226,6 +226,9 @@ class Action(Placed, frozen=True):
     of the symbols of `Model.timers`, which no proof is about. `restarts` say, in the same form,
     which timers lose their deadline if they are running. `effects` are in program order; unlike
     the histories, which are sets, they say what this very step does, and how often.
+
+    An action that `raises` is no step of a correct node. It is enabled where code would raise while
+    it decides whether to take the event, and does nothing but assert `false`.
     """
 
     beside: ClassVar[tuple[str, ...]] = (
@@ -256,6 +259,7 @@ class Action(Placed, frozen=True):
     arming: tuple[Update, ...] = ()
     restarts: tuple[Update, ...] = ()
     effects: tuple[Effect, ...] = ()
+    raises: bool = False
 
     @property
     def changed(self) -> frozenset[Symbol]:

@@ -1,0 +1,122 @@
+"""What a handler must prove: its assertions, and that evaluating its expressions does not raise.
+
+An assertion of an action is proved for the steps that are taken. But code also evaluates a guard,
+a `require` or the condition of a `pick` when it then refuses the step, and everything before these.
+So an obligation that precedes such a decision gets an action of its own, which is enabled exactly
+where code would raise, and asserts `false`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from accordant.check import checked
+from accordant.diagnostics import Span
+from accordant.model.system import Action, Assertion, Content, Received, Requested, TimedOut
+from accordant.model.term import FALSE, Term, conjunction, conjuncts, free_variables, negation
+
+
+@dataclass(frozen=True, slots=True)
+class _Entry:
+    assertion: Assertion
+    evaluated: bool
+
+
+class Obligations:
+    """Collects the obligations of one handler; those of one statement and kind are merged."""
+
+    def __init__(self) -> None:
+        self._entries: dict[str, _Entry] = {}
+        self._taken: set[str] = set()
+
+    def add(self, name: str, formula: Term, span: Span, evaluated: bool) -> None:
+        """Add an assertion of the spec, or one that an expression can be `evaluated`."""
+        old = self._entries.pop(name, None)
+        formula = conjunction((formula,) if old is None else (old.assertion.formula, formula))
+        self._entries[name] = _Entry(Assertion(name, formula, span), evaluated)
+
+    def take(self, evaluated_only: bool = False) -> Iterator[Assertion]:
+        """Remove and yield assertions, each under a name that none has had before."""
+        for name, entry in list(self._entries.items()):
+            if entry.evaluated or not evaluated_only:
+                del self._entries[name]
+                unique, number = name, 1
+                while unique in self._taken:
+                    number += 1
+                    unique = f"{name} ({number})"
+                self._taken.add(unique)
+                yield Assertion(unique, entry.assertion.formula, entry.assertion.span)
+
+
+@dataclass(frozen=True, slots=True)
+class Raising:
+    """An obligation before a decision, with the guard and contents up to there."""
+
+    assertion: Assertion
+    guard: Term
+    contents: tuple[Content, ...]
+
+
+def raising_actions(action: Action, found: Sequence[Raising]) -> Iterator[Action]:
+    """Yield the actions that are enabled where the handler of `action` would raise."""
+    trigger, given = action.trigger, {action.node}
+    if isinstance(trigger, Received):
+        given.add(trigger.sender)
+    for field in trigger.fields if isinstance(trigger, Received | Requested | TimedOut) else ():
+        given.update(field.variables, () if field.present is None else (field.present,))
+    for number, one in enumerate(found, 1):
+        guard = conjunction((one.guard, negation(one.assertion.formula)))
+        parts, used, contents = conjuncts(guard), given | free_variables(guard), list[Content]()
+        for content in reversed(one.contents):
+            if not used.isdisjoint(content.variables):
+                used |= free_variables(content.formula).union(content.variables)
+                contents.insert(0, content)
+        choices = tuple(c for c in action.choices if not used.isdisjoint(c.variables))
+        used.update(*(choice.variables for choice in choices))
+        assumption, sets, above = (
+            conjunction(part for part in conjuncts(formula) if part in parts)
+            for formula in (action.assumption, action.sets, action.above)
+        )
+        handler = f"check{number if number > 1 else ''}_{action.handler}"
+        yield replace(
+            action,
+            name=f"{action.role}.{handler}",
+            handler=handler,
+            choices=choices,
+            contents=tuple(contents),
+            parameters=tuple(p for p in action.parameters if p in used),
+            guard=guard,
+            updates=(),
+            assertions=(replace(one.assertion, formula=FALSE),),
+            assumption=assumption,
+            conditions=tuple(pair for pair in action.conditions if pair[0] in parts),
+            sets=sets,
+            fresh=tuple(p for p in action.fresh if p in used),
+            above=above,
+            arming=(),
+            restarts=(),
+            effects=(),
+            raises=True,
+        )
+
+
+def is_ghost(statement: checked.Statement) -> bool:
+    """Whether no code comes of a statement, so that its expressions are formulas."""
+    match statement:
+        case checked.Assign() | checked.Clear():
+            return statement.ghost
+        case checked.Assert():
+            return not statement.executable
+        case checked.If(branches=branches, otherwise=otherwise):
+            return not has_code(branches, otherwise)
+        case _:
+            return isinstance(statement, checked.Assume)
+
+
+def has_code(branches: Sequence[checked.Branch], otherwise: Sequence[checked.Statement]) -> bool:
+    """Whether code evaluates the first condition of an `if`."""
+    blocks = (*(branch.body for branch in branches), otherwise)
+    return not all(is_ghost(statement) for block in blocks for statement in block)
