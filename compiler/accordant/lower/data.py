@@ -85,9 +85,9 @@ def lower_data(scope: Context, node: Data) -> SymbolicValue:
             return SetValue(scope.shapes.of(types.INT), lambda row: between(low, row[0], high))
         case checked.ListOf():
             sort = _sort(scope, node.type)
-            with scope.ranging((node.each,), node.condition, positions=True) as (index, within):
+            with scope.ranging((node.each,), node.condition, positions=True) as (places, within):
                 body = ite(within, unit(sort, scope.columns(node.element)), empty(sort))
-            return scope.shared(Scalar(joined(index, body)), "list")
+            return scope.shared(Scalar(joined(places, body)), "list")
         case checked.EmptyMap():
             return default_value(scope, node.type)
         case checked.MapOf():

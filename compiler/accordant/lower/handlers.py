@@ -172,11 +172,12 @@ class HandlerScope(StepScope):
         self._oblige()
         limit_size(condition, branches[0].condition.span)
         condition = self.sharing.term(condition, "condition")
-        start, written = dict(self.now), len(self._writes)
+        start, written, earlier = dict(self.now), len(self._writes), self.obligations.names
         self.run(branches[0].body, conjunction((path, condition)))
         taken = dict(self.now)
         self.now.update(start)
-        self._branch(branches[1:], otherwise, conjunction((path, negation(condition))))
+        with self.obligations.beside(self.obligations.names - earlier):
+            self._branch(branches[1:], otherwise, conjunction((path, negation(condition))))
         for place, value in taken.items():
             if value is self.now[place]:
                 continue

@@ -9,6 +9,7 @@ where code would raise, and asserts `false`.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -16,7 +17,7 @@ from msgspec.structs import replace
 from accordant.check import checked
 from accordant.diagnostics import Span
 from accordant.model.system import Action, Assertion, Content, Received, Requested, TimedOut
-from accordant.model.term import FALSE, Term, conjunction, conjuncts, free_variables, negation
+from accordant.model.term import FALSE, TRUE, Term, conjunction, conjuncts, free_variables, negation
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,17 +32,31 @@ class Obligations:
     def __init__(self) -> None:
         self._entries: dict[str, _Entry] = {}
         self._taken: set[str] = set()
+        self._aside: frozenset[str] = frozenset()
+
+    @property
+    def names(self) -> frozenset[str]:
+        """The names of the obligations so far."""
+        return frozenset(self._entries)
+
+    @contextmanager
+    def beside(self, names: frozenset[str]) -> Iterator[None]:
+        """Lower a branch whose decisions do not follow the obligations of another: `names`."""
+        outer, self._aside = self._aside, self._aside | names
+        yield
+        self._aside = outer
 
     def add(self, name: str, formula: Term, span: Span, evaluated: bool) -> None:
         """Add an assertion of the spec, or one that an expression can be `evaluated`."""
-        old = self._entries.pop(name, None)
+        old, self._aside = self._entries.pop(name, None), self._aside - {name}
         formula = conjunction((formula,) if old is None else (old.assertion.formula, formula))
         self._entries[name] = _Entry(Assertion(name, formula, span), evaluated)
 
     def take(self, evaluated_only: bool = False) -> Iterator[Assertion]:
         """Remove and yield assertions, each under a name that none has had before."""
         for name, entry in list(self._entries.items()):
-            if entry.evaluated or not evaluated_only:
+            early = entry.evaluated and entry.assertion.formula != TRUE and name not in self._aside
+            if early or not evaluated_only:
                 del self._entries[name]
                 unique, number = name, 1
                 while unique in self._taken:

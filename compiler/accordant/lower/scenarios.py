@@ -65,9 +65,10 @@ def lower_scenario(
     def given(
         field: checked.Field, expression: checked.Expression | None, timer: bool
     ) -> GivenField:
-        shape, optional = shapes.alone(field.type), False
-        if isinstance(field.type, types.OptionType) and not timer:
-            shape, optional = shapes.of(field.type.content), True
+        type_, optional = field.type, False
+        if isinstance(type_, types.OptionType) and not timer:
+            type_, optional = type_.content, True
+        shape = shapes.of(type_) if optional else shapes.alone(type_)
         if expression is None or is_open(expression):
             return GivenField((None,) * len(leaves(shape)))
         if isinstance(expression, checked.NoneValue) and optional:
