@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 
 from accordant.model.layout import leaves
-from accordant.model.sorts import OpaqueSort, SetSort
+from accordant.model.sorts import ListSort, MapSort, OpaqueSort, SetSort
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Model
 from accordant.model.term import Sort, Term, Var
@@ -24,8 +24,11 @@ def keys(model: Model) -> frozenset[Sort]:
     contents = set[Sort]()
     for symbol in model.symbols:
         contents |= {symbol.result, *symbol.arguments[len(symbol.arguments) - symbol.unique :]}
-    for declaration in model.sorts_of(SetSort):
-        contents.update(leaves(declaration.element))
+    for declaration in model.sorts:
+        if isinstance(declaration, SetSort | ListSort):
+            contents.update(leaves(declaration.element))
+        elif isinstance(declaration, MapSort):
+            contents.update((*leaves(declaration.key), *declaration.value_sorts))
     contents.update(quorum.of for quorum in model.quorums)
     spoken_of = [*map(_of_action, model.actions)]
     spoken_of += [bound_variables(property_.formula) for property_ in model.properties]

@@ -6,10 +6,12 @@ or none. A word that leaves these open speaks of several relations, and saves as
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import combinations, islice, product
+from typing import TypeAlias
 
 from accordant.inference.atoms.atom import FORMALS, PART, SENDER, Word, rows, variables
+from accordant.inference.shapes import cases_of, has_variant
 from accordant.model.forms import instantiate
 from accordant.model.layout import History, SignatureLayout
 from accordant.model.system import Model
@@ -27,21 +29,38 @@ _OUTPUT = 2
 _ROWS = 32
 """Ways to choose members of enums in one word at most."""
 
+_Kept: TypeAlias = tuple[tuple[Var, ...], ...]
+
 
 def of_records(model: Model) -> Iterator[Word]:
     """Yield that something was recorded, whatever is at some of its places."""
     for signature in (*model.messages, *model.requests, *model.outputs):
         columns = {history: places(signature, history) for history in signature.histories}
+        nested = {i for i, field in enumerate(signature.fields, 2) if has_variant(field.shape)}
         for said in selections(2 + len(signature.fields)):
-            alike: dict[tuple[tuple[Var, ...], ...], list[Apply]] = {}
+            alike: dict[tuple[_Kept, tuple[Term, ...]], list[Apply]] = {}
             for history, row in columns.items():
                 if row[1] or 1 not in said:
                     for case in cases(signature, row, said):
-                        kept = tuple(variables(case[place]) for place in said)
-                        alike.setdefault(kept, []).append(Apply(history.symbol, sum(case, ())))
-            for kept, atoms in alike.items():
+                        atom = Apply(history.symbol, sum(case, ()))
+                        tags = sum((case[place] for place in said if place in nested), ())
+                        for kept in _kept(case, said, nested):
+                            alike.setdefault((kept, tags), []).append(atom)
+            for (kept, _), atoms in alike.items():
                 cost = PART + kept.count(()) + _OUTPUT * (signature in model.outputs)
                 yield from projected(model, atoms, sum(kept, ()), cost)
+
+
+def _kept(
+    case: Sequence[tuple[Term, ...]], said: Sequence[int], nested: Collection[int]
+) -> Iterator[_Kept]:
+    """Yield the variables to name at the places `said`: all, but of a `nested` one any few."""
+    options = []
+    for place in said:
+        own = variables(case[place])
+        some = selections(len(own)) if place in nested else [range(len(own))]
+        options.append([tuple(own[i] for i in chosen) for chosen in some][::-1])
+    return islice(product(*options), _ROWS)
 
 
 def places(signature: SignatureLayout, history: History) -> tuple[tuple[Var, ...], ...]:
@@ -63,11 +82,14 @@ def places(signature: SignatureLayout, history: History) -> tuple[tuple[Var, ...
 def cases(
     signature: SignatureLayout, row: Sequence[tuple[Var, ...]], said: Sequence[int]
 ) -> Iterator[tuple[tuple[Term, ...], ...]]:
-    """Yield the row with each tagged option among the places `said` as none and as some."""
+    """Yield the row with each option and union among the places `said` in each of its cases."""
     found: list[list[tuple[Term, ...]]] = [[columns] for columns in row]
     for place, field in enumerate(signature.fields, 2):
         if field.blanks and place in said:
-            found[place] = [(FALSE, *field.blanks), (TRUE, *row[place][1:])]
+            some = cases_of(field.shape, row[place][1:])
+            found[place] = [(FALSE, *field.blanks), *((TRUE, *case) for case in some)]
+        elif row[place] and place in said:
+            found[place] = cases_of(field.shape, row[place])
     return product(*found)
 
 

@@ -35,6 +35,7 @@ from accordant.inference.atoms.atom import (
 from accordant.inference.atoms.histories import of_records, projected, selections
 from accordant.inference.atoms.quorum_reports import of_reports
 from accordant.inference.atoms.quorums import of_quorums
+from accordant.inference.atoms.variants import of_variants
 from accordant.inference.keys import keys
 from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
 from accordant.model.forms import instantiate, rebuild, replace
@@ -42,6 +43,8 @@ from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -107,7 +110,7 @@ _MEMBERS = 16
 def vocabulary(model: Model) -> tuple[Word, ...]:
     """Return the words for a model, each once; those that can be said in the language."""
     phrases, alone = Phrases(model), keys(model)
-    simple = [*_of_sorts(model), *_of_symbols(model), *of_records(model)]
+    simple = [*_of_sorts(model), *_of_symbols(model), *of_records(model), *of_variants(model)]
     singles = {sort: Apply(the, ()) for sort, the in model.singles.items()}
     found: dict[Term, Word] = {}
     for word in (
@@ -181,8 +184,10 @@ def _of_sorts(model: Model) -> Iterator[Word]:
                 for row in rows(model, declaration.member.arguments):
                     formals = tuple(argument for argument in row if isinstance(argument, Var))
                     yield Word(formals, Apply(declaration.member, row), 6, "member")
-            case RoleSort() | OpaqueSort() | EnumSort() | QuorumSort() | IntegerSort():
+            case RoleSort() | OpaqueSort() | EnumSort() | QuorumSort():
                 pass
+            case IntegerSort() | ListSort() | MapSort():
+                pass  # see `numeric`
             case _:
                 assert_never(declaration)
 
@@ -258,7 +263,7 @@ def _of_function(declaration: DeclaredSort, atom: Apply) -> Iterator[Word]:
             yield word(Equal(atom, Apply(declaration.zero, ())), 2, "whole", 0)
         case RoleSort() | OpaqueSort() | QuorumSort() | SetSort():
             yield word(Equal(atom, value), 0, "value", 1)
-        case IntegerSort():
+        case IntegerSort() | ListSort() | MapSort():
             pass  # see `numeric`
         case _:
             assert_never(declaration)

@@ -8,6 +8,7 @@ free choice of the step. This is a heuristic: lemmas are translated back, and pr
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Any, TypeVar, assert_never
 
 from msgspec import Struct, structs
@@ -26,6 +27,7 @@ from accordant.model.forms import Names, lift_conditionals, numbered, quantified
 from accordant.model.layout import (
     Flat,
     Leaf,
+    Product,
     RoleLayout,
     SignatureLayout,
     Stored,
@@ -34,6 +36,8 @@ from accordant.model.layout import (
     StoredOption,
     StoredProduct,
     StoredSet,
+    StoredVariant,
+    Variant,
     leaves,
     symbols_in,
 )
@@ -169,7 +173,7 @@ class Abstraction:
         if not isinstance(declaration, SetSort):
             return _mapped(declaration, self.symbols)
         member = self.symbols[declaration.member]
-        element = _reshaped(declaration.element, iter(member.arguments))
+        element = self._reshaped(declaration.element, iter(member.arguments))
         return structs.replace(declaration, member=member, element=element)
 
     def _signature(self, signature: SignatureLayout) -> SignatureLayout:
@@ -179,11 +183,8 @@ class Abstraction:
                 self.sort((signature.name, field.name, leaf)) if sort == INT else sort
                 for leaf, sort in enumerate(leaves(field.shape))
             ]
-            blanks = tuple(
-                self.literal(0, sort) if blank.sort == INT else blank
-                for blank, sort in zip(field.blanks, sorts, strict=False)
-            )
-            shape = _reshaped(field.shape, iter(sorts))
+            blanks = self._blanks(field.blanks, sorts)
+            shape = self._reshaped(field.shape, iter(sorts))
             fields.append(structs.replace(field, shape=shape, blanks=blanks))
         return _mapped(structs.replace(signature, fields=tuple(fields)), self.symbols)
 
@@ -202,16 +203,40 @@ class Abstraction:
             case StoredLeaf():
                 return StoredLeaf(symbol)
             case StoredOption(content=content):
-                return StoredOption(symbol, _reshaped(content, sorts))
+                return StoredOption(symbol, self._reshaped(content, sorts))
             case StoredSet(element=element):
-                return StoredSet(symbol, _reshaped(element, sorts))
+                return StoredSet(symbol, self._reshaped(element, sorts))
             case StoredMap(key=key, value=value):
                 return StoredMap(
-                    _reshaped(key, sorts), self._stored(value, start + len(leaves(key)))
+                    self._reshaped(key, sorts), self._stored(value, start + len(leaves(key)))
                 )
+            case StoredVariant(symbols=symbols, shape=shape):
+                columns = tuple(self.symbols[column] for column in symbols)
+                variant = self._reshaped(shape, (column.result for column in columns))
+                assert isinstance(variant, Variant)
+                return StoredVariant(columns, variant)
             case StoredProduct(parts=parts):
                 return structs.replace(stored, parts=tuple(self._stored(p, start) for p in parts))
         assert_never(stored)
+
+    def _reshaped(self, shape: Flat, sorts: Iterator[Sort]) -> Flat:
+        match shape:
+            case Leaf():
+                return Leaf(next(sorts))
+            case Product(parts=parts):
+                return structs.replace(shape, parts=tuple(self._reshaped(p, sorts) for p in parts))
+            case Variant():
+                _, *own = islice(sorts, len(leaves(shape)))
+                blanks, rest = self._blanks(shape.blanks, own), iter(own)
+                cases = tuple(self._reshaped(case, rest) for case in shape.cases)
+                return structs.replace(shape, cases=cases, blanks=blanks)
+        assert_never(shape)
+
+    def _blanks(self, blanks: Sequence[Term], sorts: Sequence[Sort]) -> tuple[Term, ...]:
+        return tuple(
+            self.literal(0, sort) if blank.sort == INT else blank
+            for blank, sort in zip(blanks, sorts, strict=False)
+        )
 
     def literal(self, value: int, sort: Sort) -> Term:
         """Return the least value of a sort, or the one after it for any greater literal."""
@@ -477,12 +502,6 @@ def _order_axioms(counter: OrderedSort) -> Iterator[Axiom]:
     )
     for number, clause in enumerate(clauses):
         yield Axiom(f"{counter.sort}: {number}", forall((x, y, z), disjunction(clause)), "order")
-
-
-def _reshaped(shape: Flat, sorts: Iterator[Sort]) -> Flat:
-    if isinstance(shape, Leaf):
-        return Leaf(next(sorts))
-    return structs.replace(shape, parts=tuple(_reshaped(part, sorts) for part in shape.parts))
 
 
 def _mapped(node: _Node, changes: Mapping[Any, Any]) -> _Node:

@@ -7,7 +7,7 @@ from functools import cached_property
 
 from accordant.inference.atoms.atom import Kind, Word, in_turn
 from accordant.inference.lemma import Lemma, Part
-from accordant.model.term import Not, Term, Var, conjuncts, free_variables, subterms
+from accordant.model.term import Not, Term, Var, free_variables, subterms
 
 PLAIN, GUARDED = range(2)
 """Levels of candidates. The second has further guards, and inequalities of three terms or sums."""
@@ -39,6 +39,6 @@ class Candidate:
             cost = sum(1 for _ in subterms(said))
             return Part(Word(formals, said, cost, kind), tuple(map(variables.index, row)), truth)
 
-        parts = [part(term, "atom", True) for given in self.given for term in conjuncts(given)]
+        parts = [part(term, "atom", True) for term in self.given]
         parts.append(part(self.conclusion, "conclusion", False))
         return Lemma.numbered([v.sort for v in variables], parts)

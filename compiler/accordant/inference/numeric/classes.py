@@ -13,6 +13,7 @@ from accordant.model.layout import (
     Stored,
     StoredMap,
     StoredProduct,
+    StoredVariant,
     leaves,
     symbols_in,
 )
@@ -110,8 +111,8 @@ class Classes:
         """Put the key columns of all parts of a map's entry into the same classes."""
         if isinstance(stored, StoredMap):
             self._share_keys(stored.value, columns + len(leaves(stored.key)))
-        elif isinstance(stored, StoredProduct):
-            for part in stored.parts:
+        elif isinstance(stored, StoredProduct | StoredVariant):
+            for part in stored.parts if isinstance(stored, StoredProduct) else ():
                 self._share_keys(part, columns)
             for one, other in pairwise(symbols_in(stored)):
                 for column in range(columns):

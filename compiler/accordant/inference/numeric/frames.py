@@ -1,14 +1,14 @@
 """Frames: the variables that a lemma quantifies over, and their values in sampled states.
 
 A plain frame has a few variables for nodes and keys. Other frames have a variable for each column
-of a history, or of a set, option or map that holds integers; its rows guard these variables.
+of a history, or of a set, option or map that holds integers or lists; its rows guard these variables.
 """
 
 from __future__ import annotations
 
 import random
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import combinations_with_replacement, islice, product
@@ -16,12 +16,14 @@ from typing import NamedTuple, cast
 
 from accordant.finite.compiled import Compiled
 from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.structure import Row, Structure
+from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
 from accordant.inference.atoms.histories import cases, places
 from accordant.inference.numeric.table import Table
 from accordant.inference.numeric.templates import Template, Templates
-from accordant.model.term import BOOL, INT, ZERO, Apply, Equal, Not, Sort, Term, Truth, Var
+from accordant.inference.shapes import argument_shapes, cases_of, stored_parts
+from accordant.model.layout import StoredVariant, leaves
+from accordant.model.term import BOOL, INT, TRUE, ZERO, Apply, Equal, Not, Sort, Term, Truth, Var
 
 _VARIABLES = 3
 """The most variables of a plain frame."""
@@ -32,23 +34,53 @@ _ROWS = 2_500
 _COLUMNS = 48
 """The most quantities of a frame, and the most conditions."""
 
-_CASES = 16
-"""The most combinations of present and absent fields of one history."""
+_WHOLES = 8
+"""The most lists and maps of a frame."""
+
+_CASES = 32
+"""The most combinations of the cases of the options and unions of one history."""
+
+
+class Inner(NamedTuple):
+    """Further variables among `columns`, for the `rows` at which `guard` holds; see `inner`."""
+
+    outer: Frame
+    guard: Term
+    columns: tuple[Term, ...]
+    rows: Callable[[Structure, Mapping[Var, Value]], Iterable[Row]]
 
 
 class Frame(NamedTuple):
     """Variables that range over all values, or over the rows at which `source` is true or not 0.
 
-    With `further`, the last variable is not in `source`, and ranges over all values.
+    With `further`, the last variable is not in `source`, and ranges over all values, or as
+    `inner` says.
     """
 
     variables: tuple[Var, ...]
     source: Apply | None = None
     further: bool = False
+    inner: Inner | None = None
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether all variables range over all values."""
+        return self.source is None and self.inner is None
+
+    def needs(self, used: Collection[Var]) -> bool:
+        """Whether a statement about some variables belongs here, and not to a smaller frame."""
+        if self.is_plain:
+            return len(used) == len(self.variables)
+        if self.further:
+            return self.variables[-1] in used and len(used) > 1
+        own = () if self.inner is None else self.variables[len(self.inner.outer.variables) :]
+        return not own or any(v in used for v in own)
 
     @property
     def guard(self) -> tuple[Term, ...]:
         """The condition that restricts the variables, if any."""
+        if self.inner is not None:
+            return (*self.inner.outer.guard, *[self.inner.guard] * (self.inner.guard != TRUE))
         if self.source is None:
             return ()
         return (self.source if self.source.sort == BOOL else Not(Equal(self.source, ZERO)),)
@@ -77,9 +109,16 @@ def frames(templates: Templates) -> Iterator[Frame]:
             row = places(signature, history)
             for case in islice(cases(signature, row, range(len(row))), _CASES):
                 sources.append(Apply(history.symbol, sum(case, ())))
+    shapes = argument_shapes(model)
     for symbol in model.symbols:
-        if symbol.kind == "variable" and INT in symbol.arguments and symbol.result in (BOOL, INT):
-            sources.append(templates.atom(symbol))
+        computed = not templates.computed.isdisjoint(symbol.arguments)
+        if symbol.kind == "variable" and computed and symbol.result in (BOOL, INT):
+            columns = templates.atom(symbol).arguments
+            sources += (
+                (Apply(symbol, case) for case in cases_of(shapes[symbol], columns))
+                if symbol in shapes
+                else ()
+            )
     for source in sources:
         counts, arguments = Counter[Sort](), list[Term]()
         for argument in source.arguments:
@@ -100,17 +139,24 @@ def widened(templates: Templates, frame: Frame) -> Iterator[Frame]:
     """Yield a guarded frame with one more variable, for any node or key that has an integer."""
     stored = (t for t in templates.quantities if t.origin == "stored" and len(t.formals) == 1)
     sorts = [v.sort for v in frame.variables]
-    if frame.source is not None and len(sorts) - sorts.count(INT) < _VARIABLES:
+    few = sum(sort not in templates.computed for sort in sorts) < _VARIABLES
+    if frame.source is not None and frame.inner is None and few:
         for sort in dict.fromkeys(t.formals[0].sort for t in stored):
-            if sort != INT:
+            if sort not in templates.computed:
                 more = variable(sort, sorts.count(sort))
                 yield Frame((*frame.variables, more), frame.source, further=True)
 
 
 def _plain(templates: Templates) -> list[Frame]:
     """Return frames for each pair of stored variables, and for two nodes of a role."""
-    stored = (t for t in (*templates.quantities, *templates.conditions) if t.origin == "stored")
-    keys = {tuple(v.sort for v in t.formals if v.sort != INT) for t in stored} | {()}
+    every = (*templates.quantities, *templates.conditions, *templates.wholes)
+    stored = (t.formals for t in every if t.origin == "stored")
+    keys = {tuple(v.sort for v in row if v.sort not in templates.computed) for row in stored} | {()}
+    keys |= {
+        tuple(sort for sort in leaves(shape) if sort not in (INT, *templates.model.singles))
+        for shape, part in stored_parts(templates.model)
+        if isinstance(part, StoredVariant)
+    }
     found = {
         tuple(sorted((Counter(first) | Counter(second)).elements(), key=str))
         for first, second in combinations_with_replacement(keys, 2)
@@ -130,6 +176,15 @@ class Samples:
         self.templates, self.states, self.chance = templates, states, random.Random(seed)
         self._machine = machine(templates.model)
         self._compiled: dict[Template, Compiled] = {}
+        self._functions: dict[tuple[Term, tuple[Var, ...]], Compiled] = {}
+        self.rows: dict[Frame, list[tuple[Structure, Row]]] = {}
+        """The rows that were drawn for each frame."""
+
+    def function(self, term: Term, variables: tuple[Var, ...]) -> Callable[..., Value]:
+        """Return a term as a function of a state and some variables."""
+        if (term, variables) not in self._functions:
+            self._functions[term, variables] = self._machine.compile(term, variables)
+        return self._functions[term, variables].function
 
     def compiled(self, template: Template) -> Compiled:
         """Return a template as a function of a state and its formals."""
@@ -156,7 +211,9 @@ class Sheet:
             *(Column(self._value, (v,), v) for v in integers),
         ]
         self.conditions = [*islice(self._columns(templates.conditions), _COLUMNS)]
-        self.rows = self._drawn()
+        self.wholes = [*islice(self._columns(templates.wholes), _WHOLES)]
+        self.values = [*islice(self._columns(templates.values), _COLUMNS)]
+        self.rows = samples.rows[frame] = self._drawn()
 
     @cached_property
     def _values(self) -> list[Sequence[int]]:
@@ -199,11 +256,14 @@ class Sheet:
 
     def is_own(self, column: Column) -> bool:
         """Whether this is the plain frame with just the variables of a column."""
-        return self.frame.source is None and {*column.row} == {*self.frame.variables}
+        return self.frame.is_plain and {*column.row} == {*self.frame.variables}
 
     def _drawn(self) -> list[tuple[Structure, Row]]:
         states, chance = self._samples.states, self._samples.chance
-        found = [(state, row) for state in states for row in self._assignments(state)]
+        if self.frame.inner is None:
+            found = [(state, row) for state in states for row in self._assignments(state)]
+        else:
+            found = [*self._extended(self.frame.inner)]
         chosen = sorted(chance.sample(range(len(found)), min(_ROWS, len(found))))
         return [
             (state, row)
@@ -211,6 +271,16 @@ class Sheet:
             for values in [dict(zip(self.frame.variables, row, strict=True))]
             if all(evaluate(condition, state, values) for condition in self._correct)
         ]
+
+    def _extended(self, inner: Inner) -> Iterator[tuple[Structure, Row]]:
+        free = [i for i, term in enumerate(inner.columns) if isinstance(term, Var)]
+        for state, outer in self._samples.rows[inner.outer]:
+            rows = inner.rows(state, dict(zip(inner.outer.variables, outer, strict=True)))
+            for i, term in enumerate(inner.columns):
+                if i not in free:
+                    value = evaluate(term, state, {})
+                    rows = [row for row in rows if row[i] == value]
+            yield from ((state, (*outer, *[row[i] for i in free])) for row in rows)
 
     def _assignments(self, state: Structure) -> Iterable[Row]:
         source = self.frame.source

@@ -15,8 +15,18 @@ from typing import NamedTuple, TypeAlias
 
 from accordant.deadline import Deadline
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
-from accordant.inference.numeric.frames import Column, Samples, Sheet, frames, variable, widened
+from accordant.inference.numeric.frames import (
+    Column,
+    Frame,
+    Samples,
+    Sheet,
+    frames,
+    variable,
+    widened,
+)
+from accordant.inference.numeric.inner import contents, indexed, joined
 from accordant.inference.numeric.linear import comparison, merged
+from accordant.inference.numeric.relations import Relations
 from accordant.inference.numeric.table import Form, form_of, negated
 from accordant.inference.numeric.templates import direction, is_count
 from accordant.model.term import (
@@ -28,6 +38,7 @@ from accordant.model.term import (
     Equal,
     Not,
     Number,
+    Operation,
     Quantified,
     Sort,
     Sum,
@@ -98,28 +109,61 @@ class Miner:
         """Variables that an equality expresses at every key. Their sums follow from that."""
         self._samples = samples
         self._frames: list[_FrameMiner] = []
+        self._relations: list[Relations] = []
+        self._related: set[Term] = set()
 
     def mine(self, level: int) -> None:
         """Add the candidates of the next level. Raises `OutOfTime`."""
+        templates, old = self._samples.templates, len(self.candidates)
         if level == PLAIN:
-            for frame in frames(self._samples.templates):
-                self.deadline.check()
-                sheet = Sheet(frame, self._samples)
-                if sheet.rows and (sheet.quantities or sheet.conditions):
-                    self._frames.append(_FrameMiner(self, sheet))
+            sheets = [*self._sheets(frames(templates))]
+            sheets += self._sheets([f for sheet in sheets for f in contents(templates, sheet)])
+            self._frames = [_FrameMiner(self, s) for s in sheets if s.quantities or s.conditions]
             self.expressed.update(*(miner.expressed() for miner in self._frames))
             for miner in self._frames:
                 self.deadline.check()
                 miner.plain()
+            self._relate(sheets)
         else:
             for miner in self._frames:
                 self.deadline.check()
                 miner.guarded()
-                for frame in widened(self._samples.templates, miner.frame):
+                for frame in widened(templates, miner.frame):
                     sheet = Sheet(frame, self._samples)
                     if sheet.rows:
                         _FrameMiner(self, sheet).plain()
-        self.candidates = [one for one in self.candidates if one.conclusion != TRUE]
+            self._relate_further()
+        self.candidates[old:] = [
+            one
+            for one in self.candidates[old:]
+            if one.conclusion != TRUE and (templates.are_flat or templates.can_state(one.lemma))
+        ]
+
+    def _sheets(self, some: Iterable[Frame]) -> Iterator[Sheet]:
+        for frame in some:
+            self.deadline.check()
+            if (sheet := Sheet(frame, self._samples)).rows:
+                yield sheet
+
+    def _relate(self, sheets: Iterable[Sheet]) -> None:
+        """Add what always holds of the lists and maps of some frames."""
+        for sheet in () if self._samples.templates.are_flat else sheets:
+            self.deadline.check()
+            self._relations.append(Relations(sheet, self._samples, self._related))
+            self.candidates += self._relations[-1].plain()
+
+    def _relate_further(self) -> None:
+        """Add relations in larger frames, and those that hold under conditions."""
+        templates = self._samples.templates
+        sheets = [relations.sheet for relations in self._relations]
+        for sheet in self._sheets(f for one in sheets for f in indexed(templates, one)):
+            _FrameMiner(self, sheet).plain()
+            self._relate([sheet])
+        known = [sheet.frame for sheet in sheets]
+        larger = (f for i, one in enumerate(known) for f in joined(templates, one, known[i:]))
+        self._relate(self._sheets(larger))
+        for relations in self._relations:
+            self.candidates += relations.guarded(self.deadline.check)
 
 
 def _key(parts: _Parts) -> Hashable:
@@ -148,7 +192,7 @@ class _FrameMiner:
         self._miner, self._sheet, self._table = miner, sheet, sheet.table
         self.frame, self._columns = sheet.frame, sheet.quantities
         self._number = {column.term: i for i, column in enumerate(self._columns)}
-        self._plain = sheet.frame.source is None
+        self._plain = sheet.frame.is_plain
         self._bounds: dict[Form, _Bound] = dict(self._evident())
         self._foreign = {
             i
@@ -334,6 +378,8 @@ class _FrameMiner:
                     yield ((i, 1),), _Bound(divisor - 1, None)
                 case Apply(symbol=symbol) if symbol.kind == "parameter":
                     yield ((i, -1),), _Bound(0, None)
+                case Operation(operator="length"):
+                    yield ((i, -1),), _Bound(0, None)
                 case term if is_count(term):
                     yield ((i, -1),), _Bound(0, None)
                 case _:
@@ -456,7 +502,7 @@ class _FrameMiner:
     def _add_clause(self, premises: Sequence[_Guard], then: _Guard, level: int) -> None:
         parts = [*((g.column, g.truth) for g in premises), (then.column, not then.truth)]
         if self._is_new(parts, 0):
-            given = (*self._sheet.given, *(guard.term for guard in premises))
+            given = (*self._sheet.given, *(t for guard in premises for t in conjuncts(guard.term)))
             self._miner.candidates.append(Candidate(given, then.term, level))
 
     def _is_premise(self, guard: _Guard) -> bool:
@@ -477,10 +523,7 @@ class _FrameMiner:
 
     def _covers(self, parts: Iterable[tuple[Column, int]]) -> bool:
         """Whether a statement belongs to this frame, and not to a smaller one."""
-        used = {v for column, _ in parts for v in column.row}
-        if self._plain:
-            return len(used) == len(self.frame.variables)
-        return not self.frame.further or (self.frame.variables[-1] in used and len(used) > 1)
+        return self.frame.needs({v for column, _ in parts for v in column.row})
 
     def _is_new(self, parts: _Parts, constant: int) -> bool:
         """Whether an equality or clause belongs here and no plain frame has it; note it if so."""
@@ -508,7 +551,7 @@ class _FrameMiner:
         origins = {self._columns[column].template.origin for column, _ in form}
         rare = origins & ({"conditional"} if equal else {"added", "conditional"})
         return Candidate(
-            self._sheet.given if guard is None else (*self._sheet.given, guard.term),
+            self._sheet.given if guard is None else (*self._sheet.given, *conjuncts(guard.term)),
             comparison(merged(terms), constant, exact=equal),
             GUARDED if rare or guard is not None else PLAIN,
         )

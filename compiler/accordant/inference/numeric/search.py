@@ -13,6 +13,7 @@ from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
 from accordant.inference.numeric.frames import Samples
 from accordant.inference.numeric.houdini import Houdini
+from accordant.inference.numeric.lengths import Lengths
 from accordant.inference.numeric.mining import Miner
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.numeric.walks import Walks
@@ -94,7 +95,8 @@ class NumericSearch:
         for level in (PLAIN, GUARDED) if len(houdini.false) < len(houdini.wanted) else ():
             miner.mine(level)
             self._candidates = [c for c in miner.candidates if c.level <= level]
-            if self._suffice() or (self._add_hints() and self._suffice()):
+            wait = level == PLAIN and self._templates.collections  # lengths alone say little
+            if self._suffice() or (not wait and self._add_hints() and self._suffice()):
                 return
 
     def _suffice(self) -> bool:
@@ -104,11 +106,13 @@ class NumericSearch:
 
     def _add_hints(self) -> bool:
         """Search without arithmetic for lemmas that dropped claims need; True if any is new."""
-        houdini, abstraction = self.houdini, Abstraction(self._model)
+        houdini, lengths = self.houdini, Lengths(self._model)
+        abstraction = Abstraction(lengths.model)
         dropped = [
             c for c in houdini.dropped if not (c in houdini.false or isinstance(c, Assertion))
         ]
-        goals = {goal: c for c in dropped if (goal := abstraction.formula(c.formula)) is not None}
+        weaker = ((lengths.formula(claim.formula), claim) for claim in dropped)
+        goals = {goal: c for f, c in weaker if f and (goal := abstraction.formula(f)) is not None}
         if self._goals.issuperset(goals.values()):
             return False
         self._goals.update(goals.values())
@@ -118,7 +122,7 @@ class NumericSearch:
         before = len(houdini.hints)
         for claim in argument:
             lemma = abstraction.concrete(claim) if isinstance(claim, Lemma) else None
-            if lemma is not None and self._templates.can_state(lemma):
+            if lemma is not None and self._templates.can_state(lemma := lengths.concrete(lemma)):
                 claims[claim] = lemma
                 houdini.hints += [lemma] * (lemma not in houdini.hints)
         for claim in claims.keys() & argument.keys():

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from accordant.model.forms import lift_conditionals, negation_normal
 from accordant.model.sorts import EnumSort, RoleSort
@@ -14,7 +14,10 @@ from accordant.model.term import (
     ZERO,
     And,
     Apply,
+    AtMost,
     Equal,
+    Not,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -50,17 +53,32 @@ def finitely_supported(model: Model) -> frozenset[Symbol]:
     return frozenset((*found, *(s for s in model.symbols if few.issuperset(s.arguments))))
 
 
-def is_guarded(formula: Term, supported: Collection[Symbol]) -> bool:
-    """Whether each quantifier over integers is guarded by a finite relation or an equation."""
+def is_guarded(
+    formula: Term, supported: Collection[Symbol], computed: Collection[Sort] = (INT,)
+) -> bool:
+    """Whether each quantifier over a `computed` sort is restricted to finitely many values."""
     if isinstance(formula, Quantified):
-        free = frozenset(v for v in formula.variables if v.sort == INT)
+        free = frozenset(v for v in formula.variables if v.sort in computed)
         if free and _unrestricted(_normal(formula.body, formula.kind == "exists"), free, supported):
             return False
-    return all(is_guarded(child, supported) for child in children(formula))
+    return all(is_guarded(child, supported, computed) for child in children(formula))
 
 
 def _normal(formula: Term, positive: bool) -> Term:
     return negation_normal(lift_conditionals(formula), positive)
+
+
+def _bounded(literals: Iterable[Term], free: frozenset[Var]) -> set[Term]:
+    """Return the terms that lie between two others without `free` variables."""
+    below, above = set[Term](), set[Term]()
+    for literal in literals:
+        match literal:
+            case AtMost(left=low, right=high) | Not(operand=AtMost(left=high, right=low)):
+                below.update([low] * free.isdisjoint(free_variables(high)))
+                above.update([high] * free.isdisjoint(free_variables(low)))
+            case _:
+                pass
+    return below & above
 
 
 def _unrestricted(
@@ -73,12 +91,15 @@ def _unrestricted(
         case Equal(left=left, right=right):
             pairs = ((left, right), (right, left))
             return free.difference(a for a, b in pairs if free.isdisjoint(free_variables(b)))
+        case Operation(operator="contains", arguments=(whole, *columns)):
+            return free.difference(columns) if free.isdisjoint(free_variables(whole)) else free
         case And(operands=operands):
             before = None
             while free != before:
                 before = free
                 for operand in operands:
                     free = _unrestricted(operand, free, supported)
+                free -= _bounded(operands, free)
             return free
         case Or(operands=operands):
             return frozenset().union(*(_unrestricted(case, free, supported) for case in operands))

@@ -18,7 +18,11 @@ from accordant.inference.numeric.linear import coefficients, difference
 from accordant.inference.numeric.support import enumerable, finitely_supported, is_guarded
 from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables, summed
 from accordant.inference.printing.implications import plainly
+from accordant.inference.shapes import collections_of, tag_sorts
 from accordant.model.forms import instantiate, rebuild
+from accordant.model.layout import leaves
+from accordant.model.operations import get, length
+from accordant.model.sorts import MapSort
 from accordant.model.system import Action, Model
 from accordant.model.term import (
     BOOL,
@@ -34,12 +38,13 @@ from accordant.model.term import (
     Ite,
     Not,
     Number,
+    Operation,
     Quantified,
     Sum,
     Symbol,
     Term,
     Var,
-    at_most,
+    children,
     conjunction,
     conjuncts,
     exists,
@@ -75,11 +80,18 @@ class Template(Struct, frozen=True, cache_hash=True):
 
 
 class Templates:
-    """The `quantities` and `conditions` of a model, simplest first, and the `literals` in it."""
+    """The `quantities` and `conditions` of a model, simplest first, and the `literals` in it.
+
+    `wholes` are its lists and maps, and `values` what else is stored or is in a map.
+    """
 
     def __init__(self, model: Model) -> None:
         self.model = model
         self.supported = finitely_supported(model)
+        self.collections = collections_of(model)
+        self.computed = frozenset((INT, *self.collections))
+        self.are_flat = not (self.collections or tag_sorts(model))
+        """Whether the model has no lists, unions, or maps as values."""
         self._phrases, self._few = Phrases(model), enumerable(model)
         self._singles = {sort: Apply(the, ()) for sort, the in model.singles.items()}
         self._faulty = {byzantine.role: byzantine.faulty for byzantine in model.byzantine}
@@ -87,16 +99,27 @@ class Templates:
         written = [*dict.fromkeys(part for term in _expressions(model) for part in subterms(term))]
         self.literals = sorted({abs(t.value) for t in written if isinstance(t, Number)} | {0, 1})
         stored = [s for s in model.symbols if s.holder or s.kind in ("variable", "parameter")]
+        entries = [*self._entries()]
+        held = [*map(self.atom, stored), *(Var("x", sort) for sort in self.collections), *entries]
+        wholes = [term for term in held if term.sort in self.collections]
+        self.wholes = self._made(wholes, "stored")
+        self.values = self._made(
+            (t for t in held if t.sort not in (BOOL, *self.computed)), "stored"
+        )
         self.quantities = [
-            *self._made((self.atom(s) for s in stored if s.result == INT), "stored"),
+            *self._made((term for term in held if term.sort == INT), "stored"),
+            *self._made(map(length, wholes), "stored"),
             *self._made(filter(_is_quantity, written), "written"),
         ]
         self.conditions = [
             *self._made((c for symbol in stored for c in self._conditions(symbol)), "stored"),
+            *self._made(self._entry_conditions(entries, stored), "stored"),
             *self._made(self._comparisons(), "written"),
             *self._made(_written_conditions(written), "written"),
             *self._made(map(_precondition, model.actions), "written"),
         ]
+        if self.collections:
+            self.conditions += self._made(filter(_relates, written), "written")
         self.quantities += self._made(self._sums(stored), "added")
         self.quantities += self._made(self._conditional_sums(stored), "conditional")
 
@@ -111,10 +134,10 @@ class Templates:
         return tuple(negation(Apply(self._faulty[node.sort], (node,))) for node in suspects)
 
     def is_sayable(self, term: Term) -> bool:
-        """Whether the language can state a formula or an integer."""
+        """Whether the language can state a formula or a value."""
         names = name_variables([*free_variables(term)], ())
         try:
-            self._phrases.say(term if term.sort == BOOL else at_most(ZERO, term), names)
+            self._phrases.say(term if term.sort == BOOL else Equal(term, term), names)
         except Unsayable:
             return False
         return True
@@ -122,12 +145,12 @@ class Templates:
     def can_state(self, lemma: Lemma) -> bool:
         """Whether a lemma can be printed as an invariant that the checker accepts."""
         formula = plainly(lemma).formula
-        return is_guarded(formula, self.supported) and self.is_sayable(formula)
+        return is_guarded(formula, self.supported, self.computed) and self.is_sayable(formula)
 
     def _made(self, terms: Iterable[Term], origin: Origin) -> list[Template]:
         found = []
         for original in terms:
-            if is_larger(original, _SIZE, _DEPTH):
+            if is_larger(original, _SIZE, _DEPTH) or any(map(_is_positional, subterms(original))):
                 continue
             term = self._at_singles(original.operand if isinstance(original, Not) else original)
             row, term = in_turn(free_variables(term), term)
@@ -135,7 +158,7 @@ class Templates:
             if trivial or len(row) > _FORMALS or not self.is_sayable(term):
                 continue
             self._known.add(term)
-            if is_guarded(term, self.supported) and self._reads_correct_nodes(term):
+            if is_guarded(term, self.supported, self.computed) and self._reads_correct_nodes(term):
                 formals = tuple(Var(f"x{i}", v.sort) for i, v in enumerate(row))
                 found.append(Template(formals, term, origin))
         return found
@@ -162,11 +185,32 @@ class Templates:
             yield exists(content, atom)
         elif symbol.result in self.model.enums:
             yield from (Equal(atom, Element(m, atom.sort)) for m in self.model.enums[atom.sort])
-        elif symbol.result != INT:
+        elif symbol.result not in self.computed:
             value = Var("value", symbol.result)
             yield Equal(atom, value)
             if less := self.model.orders.get(symbol.result):
                 yield from (Apply(less, (atom, value)), Apply(less, (value, atom)))
+
+    def _entries(self) -> Iterator[Term]:
+        """Yield each column of a map's value at a key."""
+        for declaration in self.model.sorts_of(MapSort):
+            key = [Var(f"key{i}", sort) for i, sort in enumerate(leaves(declaration.key))]
+            for position, default in enumerate(declaration.default):
+                yield get(Var("x", declaration.sort), key, position, default)
+
+    def _entry_conditions(
+        self, entries: Iterable[Term], stored: Sequence[Symbol]
+    ) -> Iterator[Term]:
+        """Yield how a map's entries that are not integers compare with stored values."""
+        for entry in entries:
+            if entry.sort == BOOL:
+                yield entry
+            elif entry.sort not in self.computed:
+                others = (self.atom(symbol) for symbol in stored if symbol.result == entry.sort)
+                for other in (Var("value", entry.sort), *others):
+                    yield Equal(entry, other)
+                    if less := self.model.orders.get(entry.sort):
+                        yield from (Apply(less, (entry, other)), Apply(less, (other, entry)))
 
     def _comparisons(self) -> Iterator[Term]:
         """Yield what can be said of variables alone."""
@@ -218,7 +262,7 @@ class Templates:
             return
         node = keys[:1] if atom.symbol.holder and keys[:1] == [*atom.arguments[:1]] else []
         for over in (keys[len(node) :], keys, node):
-            if over and not any(v.sort == INT for v in keys if v not in over):
+            if over and not any(v.sort in self.computed for v in keys if v not in over):
                 readable = self.correct(v for v in node if v in over)
                 yield Sum(tuple(over), ite(conjunction((*readable, condition)), summand, ZERO))
 
@@ -264,9 +308,21 @@ def _precondition(action: Action) -> Term:
 
 def _is_quantity(term: Term) -> bool:
     """Whether a term is an integer that linear arithmetic does not take apart."""
-    return isinstance(term, Apply | Sum | Arithmetic) and (
+    return isinstance(term, Apply | Sum | Arithmetic | Operation) and (
         term.sort == INT and coefficients(term) == {term: 1}
     )
+
+
+def _is_positional(term: Term) -> bool:
+    """Whether a term means the same in a spec only if its indexes are known to be in range."""
+    return isinstance(term, Operation) and term.operator in ("at", "slice")
+
+
+def _relates(term: Term) -> bool:
+    """Whether an atom compares two stored values, like the places of two nodes in a chain."""
+    if isinstance(term, Equal) or (isinstance(term, Apply) and term.symbol.kind == "less"):
+        return all(isinstance(side, Apply) and side.sort != INT for side in children(term))
+    return False
 
 
 def _written_conditions(written: Iterable[Term]) -> Iterator[Term]:

@@ -16,7 +16,7 @@ from typing import TypeAlias
 from accordant.inference.atoms.atom import liars, occurrences
 from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma
-from accordant.inference.printing.formulas import AND, ANY, Names, Phrases, declared, name_variables
+from accordant.inference.printing.formulas import AND, ANY, Names, Phrases, name_variables
 from accordant.inference.printing.grouping import Meaning, meanings
 from accordant.inference.printing.implications import Implication
 from accordant.inference.printing.names import titles
@@ -148,7 +148,7 @@ def _said(phrases: Phrases, meaning: Meaning) -> _Said:
     names = {**name_variables(variables, phrases.reserved), **dict.fromkeys(left_out, ANY)}
     meaning = _positively(phrases.model, meaning)
     return _Said(
-        f"forall {declared(variables, names)}:" if variables else "",
+        f"forall {phrases.declared(variables, names)}:" if variables else "",
         tuple((phrases.say(term, names, AND),) for term in meaning.given),
         tuple(_clause(phrases, names, c, bare=len(meaning.clauses) == 1) for c in meaning.clauses),
         tuple(titles(meaning)),

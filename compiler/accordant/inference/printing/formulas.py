@@ -8,10 +8,23 @@ there are none, and such a formula is no good for a lemma that people are to rea
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import TypeAlias, assert_never
 
 from accordant.inference.printing.spec_names import declared_names
+from accordant.inference.printing.values import ANY as ANY
+from accordant.inference.printing.values import (
+    UNWRITTEN,
+    Projection,
+    Values,
+    column_text,
+)
+from accordant.inference.printing.values import Unsayable as Unsayable
+from accordant.inference.printing.values import some as _some
+from accordant.inference.printing.variables import Names as Names
+from accordant.inference.printing.variables import declared as declared
+from accordant.inference.printing.variables import name_variables as name_variables
+from accordant.inference.shapes import collections_of, tag_sorts, with_blanks
 from accordant.model.layout import (
     Flat,
     History,
@@ -24,14 +37,16 @@ from accordant.model.layout import (
     StoredOption,
     StoredProduct,
     StoredSet,
+    StoredVariant,
     VariableLayout,
-    flat_text,
     leaves,
 )
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -40,9 +55,7 @@ from accordant.model.sorts import (
 )
 from accordant.model.system import Crashed, Model, Recovered, Started
 from accordant.model.term import (
-    BOOL,
     FALSE,
-    INT,
     ONE,
     TRUE,
     ZERO,
@@ -55,8 +68,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -65,11 +80,10 @@ from accordant.model.term import (
     Term,
     Truth,
     Var,
+    conjuncts,
     free_variables,
     negation,
 )
-
-Names: TypeAlias = Mapping[Var, str]
 
 _Atom: TypeAlias = "Callable[[Sequence[str], bool], str]"
 """Makes text of the texts of the arguments, or of the opposite."""
@@ -77,15 +91,8 @@ _Atom: TypeAlias = "Callable[[Sequence[str], bool], str]"
 QUANTIFIER, IFF, IMPLIES, OR, AND, NOT, COMPARISON, VALUE = range(8)
 """How tightly what is said holds together."""
 
-ANY = "_"
-"""Stands for an argument of which only is said that there is one."""
-
 _LITERALS = 10**18
 """The language has no literal of this size."""
-
-
-class Unsayable(Exception):
-    """The language has no words for a formula."""
 
 
 class Phrases:
@@ -94,6 +101,8 @@ class Phrases:
     def __init__(self, model: Model) -> None:
         self.model = model
         self.reserved = declared_names(model)
+        self._whole = Values(model, lambda term: self._value(term, {}))
+        self._tags, self._collections = tag_sorts(model), collections_of(model)
         self._atoms: dict[Symbol, _Atom] = {}
         self._values: dict[Symbol, Callable[[Sequence[str]], str]] = {}
         self._histories: dict[Symbol, tuple[str, SignatureLayout, History]] = {}
@@ -130,6 +139,8 @@ class Phrases:
     # --- symbols ----------------------------------------------------------------------------
 
     def _sort(self, declaration: DeclaredSort) -> None:
+        if declaration.blank is not None:
+            self._values[declaration.blank] = _constant(UNWRITTEN)
         match declaration:
             case OrderedSort():
                 self._atoms[declaration.less] = lambda row, yes: (
@@ -151,11 +162,11 @@ class Phrases:
                     else Leaf(member.arguments[0])
                 )
                 self._atoms[member] = lambda row, yes: (
-                    f"{flat_text(element, row[:-1])} {'in' if yes else 'not in'} {row[-1]}"
+                    f"{self._whole.text(element, row[:-1])} {'in' if yes else 'not in'} {row[-1]}"
                 )
             case IntegerSort():
                 self._values |= {p: _constant(p.declared) for p in declaration.parameters}
-            case RoleSort() | OpaqueSort() | EnumSort():
+            case RoleSort() | OpaqueSort() | EnumSort() | ListSort() | MapSort():
                 pass
             case _:
                 assert_never(declaration)
@@ -180,38 +191,54 @@ class Phrases:
             case StoredOption(symbol=symbol, content=content):
                 self._atoms[symbol] = lambda row, yes: (
                     f"{place(row)} {'=' if yes else '!='} "
-                    + _some(flat_text(content, row[columns:]))
+                    + _some(self._whole.text(content, row[columns:]))
                 )
             case StoredSet(symbol=symbol, element=element):
                 self._sets[symbol] = place, columns
                 self._atoms[symbol] = lambda row, yes: (
-                    f"{flat_text(element, row[columns:])} {'in' if yes else 'not in'} {place(row)}"
+                    f"{self._whole.text(element, row[columns:])} {'in' if yes else 'not in'} {place(row)}"
                 )
             case StoredMap(key=key, value=value):
                 further = columns + len(leaves(key))
 
                 def entry(row: Sequence[str]) -> str:
-                    return f"{place(row)}[{_key(key, row[columns:further])}]"
+                    return f"{place(row)}[{self._key(key, row[columns:further])}]"
 
                 self._stored(value, entry, further)
             case StoredProduct(parts=parts, names=names):
                 for part, name in zip(parts, names, strict=False):  # a tuple's parts have none
                     self._stored(part, _field(place, name), columns)
+            case StoredVariant(symbols=symbols, shape=shape):
+                for position, symbol in enumerate(symbols):
+                    self._values[symbol] = _projection(place, shape, position)
             case _:
                 assert_never(stored)
+
+    def _key(self, shape: Flat, values: Sequence[str]) -> str:
+        text = self._whole.text(shape, values)
+        is_tuple = isinstance(shape, Product) and shape.record is None and text.startswith("(")
+        return text[1:-1] if is_tuple else text
 
     # --- formulas ---------------------------------------------------------------------------
 
     def say(self, term: Term, names: Names, least: int = QUANTIFIER) -> str:
         """Return a formula as text, in brackets if it holds together less than `least`."""
         text, strength = self._formula(term, names, True)
+        if UNWRITTEN in text:
+            raise Unsayable("a part of an option or union")
         return text if strength >= least else f"({text})"
+
+    def declared(self, variables: Sequence[Var], names: Names) -> str:
+        """Return variables with their types, as a quantifier has them."""
+        return declared(variables, names, self._whole.sort_text)
 
     def _formula(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
         """Return the text of a formula, or of its opposite."""
         recorded = self._records(term, names)
         if recorded is not None:
             return (recorded, COMPARISON) if yes else (f"not {recorded}", NOT)
+        if (matched := self._matched(term, names, yes)) is not None:
+            return matched
         match term:
             case Truth(value=value):
                 return ("true" if value == yes else "false"), VALUE
@@ -245,9 +272,114 @@ class Phrases:
                 return self._quantified(term, names, yes)
             case Iff():
                 return f"not ({self.say(term, names)})", NOT
-            case Ite() | Element() | Number() | Arithmetic() | Sum():
+            case Operation():
+                return self._test(term, names, yes)
+            case Ite() | Element() | Number() | Arithmetic() | Sum() | Join():
                 raise Unsayable("a choice")
         assert_never(term)
+
+    def _matched(self, term: Term, names: Names, yes: bool) -> tuple[str, int] | None:
+        """Return a conjunction in which equations of columns become equations of whole values."""
+        if not (self._tags or self._collections):  # only these have columns without names
+            return None
+        known: dict[tuple[str, Flat], dict[int, str]] = {}
+        texts = []
+        equations = {part: self._column_equation(part, names) for part in conjuncts(term)}
+        if not any(equations.values()):
+            return None
+        for part, equation in equations.items():
+            if equation is not None:
+                column, value = equation
+                columns = known.setdefault((column.whole, column.shape), {})
+                if columns.setdefault(column.position, value) != value:
+                    raise Unsayable("two values of one column")
+            else:
+                texts.append(self.say(part, names, AND))
+        found = [
+            self._pattern(whole, shape, given, names) for (whole, shape), given in known.items()
+        ]
+        if texts or len(found) > 1:
+            texts += (text if held >= AND else f"({text})" for text, held in found)
+            found = [(" and ".join(texts), AND)]
+        text, held = found[0]
+        return (text, held) if yes else (f"not {text}" if held > NOT else f"not ({text})", NOT)
+
+    def _column_equation(self, term: Term, names: Names) -> tuple[Projection, str] | None:
+        """Return a column without a field name, and the value that a formula says it has."""
+        match term:
+            case Equal(left=left, right=right) | Iff(left=left, right=right):
+                sides = [(left, right), (right, left)]
+            case Not(operand=operand):
+                sides = [(operand, FALSE)]
+            case _:
+                sides = [(term, TRUE)]
+        for side, other in sides:
+            stored = isinstance(side, Apply) and side.symbol in self._values
+            read = isinstance(side, Operation) and side.operator in ("at", "get")
+            if (stored or read) and isinstance(column := self._value(side, names), Projection):
+                return column, self._value(other, names)
+        return None
+
+    def _pattern(
+        self, whole: str, shape: Flat, known: Mapping[int, str], names: Names
+    ) -> tuple[str, int]:
+        """Return that some columns of a value are known; the other parts get new variables."""
+        if (case := self._whole.case_test(shape, known)) is not None:
+            return f"{whole} is {case}", COMPARISON
+        inner, listed = dict(names), list[str]()
+
+        def unknown(part: Flat) -> str:
+            variable = Var(f"part {len(inner)}", Sort(self._whole.type_text(part)))
+            inner.update(self._binding((variable,), inner))
+            listed.append(f"{inner[variable]}: {variable.sort}")
+            return inner[variable]
+
+        columns = [known.get(position) for position in range(len(leaves(shape)))]
+        text = f"{whole} = {self._whole.text(shape, columns, unknown)}"
+        return (f"exists {', '.join(listed)}: {text}", QUANTIFIER) if listed else (text, COMPARISON)
+
+    def _test(self, term: Operation, names: Names, yes: bool) -> tuple[str, int]:
+        """Return a formula about a list or map."""
+        first, *rest = (self._value(argument, names) for argument in term.arguments)
+        match term.operator, self._collections[term.arguments[0].sort]:
+            case ("contains", ListSort(element=element) | MapSort(key=element, value=None)):
+                member = self._whole.text(element, rest)
+                return f"{member} {'in' if yes else 'not in'} {first}", COMPARISON
+            case ("prefix", _) if "is_prefix" not in self.reserved:
+                text = f"is_prefix({first}, {rest[0]})"
+            case _:
+                text = self._value(term, names)
+        return (text, VALUE) if yes else (f"not {text}", NOT)
+
+    def _operation(self, term: Operation, names: Names) -> str:
+        """Return a value. The formula must keep its indexes in range and its bounds from 0 on."""
+        texts = [self._value(argument, names) for argument in term.arguments]
+        made = term.operator in ("empty", "unit")
+        subject = term if made else term.arguments[0]
+        first = "" if made else texts[0]
+        if isinstance(subject, Operation) and subject.operator == "+":
+            first = f"({first})"
+        match term.operator, self._collections.get(subject.sort):
+            case ("empty", declaration):
+                return "[]" if isinstance(declaration, ListSort) else "{}"
+            case ("unit", ListSort(element=element)):
+                return f"[{self._whole.text(element, texts)}]"
+            case ("+", ListSort()):
+                return " + ".join(texts)
+            case ("slice", _):
+                return f"{first}[{texts[1] * (term.arguments[1] != ZERO)}:{texts[2]}]"
+            case ("length", ListSort()) if "len" not in self.reserved:
+                return f"len({texts[0]})"
+            case ("length", MapSort(value=None)) if "size" not in self.reserved:
+                return f"size({texts[0]})"
+            case ("at", ListSort(element=element)):
+                return column_text(f"{first}[{texts[1]}]", element, term.position)
+            case ("get", MapSort(key=key, value=value, default=default)) if (
+                value is not None and default[term.position] == term.arguments[-1]
+            ):
+                return column_text(f"{first}[{self._key(key, texts[1:-1])}]", value, term.position)
+            case _:
+                raise Unsayable(term.operator)
 
     def _joined(
         self, operands: Sequence[Term], names: Names, both: bool, yes: bool
@@ -274,9 +406,11 @@ class Phrases:
     def _value(self, term: Term, names: Names) -> str:
         match term:
             case Var():
-                return names[term]
+                return UNWRITTEN if term.sort in self._tags else names[term]
             case Element(name=name):
-                return name
+                return UNWRITTEN * (term.sort in self._tags) + name
+            case Operation():
+                return self._operation(term, names)
             case Truth(value=value):
                 return "true" if value else "false"
             case Apply(symbol=symbol, arguments=arguments) if symbol in self._values:
@@ -319,8 +453,8 @@ class Phrases:
         inner = self._binding(variables, names)
         where = "" if condition == TRUE else f" where {self.say(condition, inner)}"
         if counts and len(variables) == 1:
-            return f"size({{{declared(variables, inner)}{where}}})"
-        return f"sum({self._value(summand, inner)} for {declared(variables, inner)}{where})"
+            return f"size({{{self.declared(variables, inner)}{where}}})"
+        return f"sum({self._value(summand, inner)} for {self.declared(variables, inner)}{where})"
 
     def _binding(self, variables: Sequence[Var], names: Names) -> Names:
         """Return `names` with unused names for further variables."""
@@ -336,7 +470,7 @@ class Phrases:
             if some is not None:
                 return some, COMPARISON
         inner = self._binding(term.variables, names)
-        listed = declared(term.variables, inner)
+        listed = self.declared(term.variables, inner)
         kind = term.kind if yes else ("exists" if term.kind == "forall" else "forall")
         text, _ = self._formula(body, inner, yes)
         return f"{kind} {listed}: {text}", QUANTIFIER
@@ -398,7 +532,8 @@ class Phrases:
         _, signature, history = self._histories[atom.symbol]
         for field, tag, payload in signature.split(history, atom.arguments):
             if tag is True or tag == TRUE:
-                yield field.shape, field.optional, payload
+                loose = [v for v in bound if atom.arguments.count(v) == 1]
+                yield field.shape, field.optional, with_blanks(field.shape, payload, loose)
             elif tag is False or (tag == FALSE and payload == field.blanks):
                 yield field.shape, False, ()
             elif all(a in bound and atom.arguments.count(a) == 1 for a in (tag, *payload)):
@@ -409,8 +544,10 @@ class Phrases:
     def _field_text(self, shape: Flat, some: bool, columns: Sequence[Term], names: Names) -> str:
         if not columns:
             return "none"
-        values = [self._value(column, names) for column in columns]
-        text = ANY if set(values) == {ANY} else flat_text(shape, values)
+        if all(isinstance(column, Var) and names[column] == ANY for column in columns):
+            text = ANY
+        else:
+            text = self._whole.text(shape, [self._value(column, names) for column in columns])
         return _some(text) if some else text
 
     def _record(
@@ -453,7 +590,7 @@ class Phrases:
                 text += f" to {receiver}"
         if not left:
             return (text, COMPARISON) if yes else (f"not {text}", NOT)
-        listed = declared(left, inner)
+        listed = self.declared(left, inner)
         if yes:
             return f"exists {listed}: {text}", QUANTIFIER
         return f"forall {listed}: not {text}", QUANTIFIER
@@ -525,43 +662,7 @@ def _field(place: Callable[[Sequence[str]], str], name: str) -> Callable[[Sequen
     return lambda row: f"{place(row)}.{name}"
 
 
-# --- values of several columns ------------------------------------------------------------------
-
-
-def _key(shape: Flat, values: Sequence[str]) -> str:
-    text = flat_text(shape, values)
-    is_tuple = isinstance(shape, Product) and shape.record is None
-    return text[1:-1] if is_tuple else text
-
-
-def _some(text: str) -> str:
-    computed = re.search(r" [-+*/%]", text) and not re.fullmatch(r"\w*\([^()]*\)", text)
-    return f"some ({text})" if computed else f"some {text}"
-
-
-# --- names of variables -------------------------------------------------------------------------
-
-
-def declared(variables: Sequence[Var], names: Names) -> str:
-    """Return variables with their types, as a quantifier has them."""
-    sorts: dict[str, list[str]] = {}
-    for variable in variables:
-        type_ = "bool" if variable.sort == BOOL else variable.sort.name.replace(INT.name, "int")
-        sorts.setdefault(type_, []).append(names[variable])
-    return ", ".join(f"{', '.join(found)}: {sort}" for sort, found in sorts.items())
-
-
-def name_variables(variables: Sequence[Var], taken: Iterable[str]) -> dict[Var, str]:
-    """Return short names: the first letter of the sort, for further ones those after it."""
-    used = set(taken)
-    found: dict[Var, str] = {}
-    sorts = [variable.sort for variable in variables]
-    for variable in sorted(variables, key=lambda variable: sorts.index(variable.sort)):
-        letter = variable.sort.name.removeprefix("set ")[0].lower()
-        alphabet = "abcdefghijklmnopqrstuvwxyz"
-        start = alphabet.find(letter)
-        options = [alphabet[(start + i) % 26] for i in range(26)]
-        name = next(n for n in (*options, *(f"{letter}{i}" for i in range(99))) if n not in used)
-        used.add(name)
-        found[variable] = name
-    return found
+def _projection(
+    place: Callable[[Sequence[str]], str], shape: Flat, position: int
+) -> Callable[[Sequence[str]], str]:
+    return lambda row: Projection(place(row), shape, position)

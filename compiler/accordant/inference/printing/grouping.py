@@ -17,6 +17,7 @@ from accordant.model.forms import instantiate
 from accordant.model.term import (
     INT,
     Apply,
+    Operation,
     Or,
     Quantified,
     Term,
@@ -24,6 +25,7 @@ from accordant.model.term import (
     disjunction,
     exists,
     free_variables,
+    subterms,
     symbols_of,
 )
 
@@ -67,6 +69,8 @@ def _subject(plain: Implication) -> Hashable:
     in_row = free_variables(first) if _cases(first) else ()
     if any(v.sort == INT and v not in in_row for v in plain.variables):
         return plain  # in a conjunction with others the integer would not be guarded
+    if any(isinstance(part, Operation) for term in rest for part in subterms(term)):
+        return plain.given  # it may guard a variable too
     if len(rest) > 1 or any(map(_cases, rest)) or not any(s.mutable for s in symbols_of(first)):
         return plain.given
     fixed = ((a.symbol, *(x if _is_fixed(x) else None for x in a.arguments)) for a in _cases(first))

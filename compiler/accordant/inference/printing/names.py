@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from accordant.inference.atoms.atom import occurrences
 from accordant.inference.printing.grouping import Meaning
 from accordant.inference.printing.implications import Implication
+from accordant.model.operations import length
 from accordant.model.term import (
     INT,
     Apply,
@@ -16,6 +17,8 @@ from accordant.model.term import (
     Equal,
     Not,
     Number,
+    Operation,
+    Or,
     Quantified,
     Sort,
     Sum,
@@ -23,6 +26,7 @@ from accordant.model.term import (
     Term,
     Var,
     children,
+    conjuncts,
     free_variables,
     negation,
     subterms,
@@ -70,6 +74,8 @@ def _name(plain: Implication) -> str:
     then = negation(plain.then[0]) if denied else plain.then[0]
     subjects = [*dict.fromkeys(_noun(term) for term in plain.given if _changes(term))]
     subject = "_and_".join(subjects[:2]) or _noun(then)
+    if not denied and (relation := _of_lists(then)):
+        return "_".join(dict.fromkeys((*subjects[:1], *relation)))
     match then:
         case AtMost() | Equal() if then.left.sort == INT:
             first, *rest = _comparison(then, denied)
@@ -108,6 +114,24 @@ def _name(plain: Implication) -> str:
     return f"{subjects[0] if subjects else 'all'}_{verb}_{_noun(then)}"
 
 
+def _of_lists(term: Term) -> tuple[str, ...]:
+    """Return the parts of a name for a relation between lists, or between one and an element."""
+    found = {part.operator: part for part in subterms(term) if isinstance(part, Operation)}
+    if "prefix" in found:
+        first, second = found["prefix"].arguments
+        subject = (_noun(first),) if _changes(first) else ()
+        verb = "agrees_with" if isinstance(term, Or) else "is_prefix_of"
+        return *subject, f"{verb}_{_noun(second) if _changes(second) else 'list'}"
+    for operator, verb in (("slice", "is_slice_of"), ("at", "matches"), ("contains", "is_in")):
+        if operator in found:
+            whole = found[operator].arguments[0]
+            part = conjuncts(term)[-1]
+            own = children(part)[:1] if operator == "slice" else children(part)[1:]
+            subject = tuple(map(_noun, filter(_changes, own)))
+            return *subject[:1], f"{verb}_{_noun(whole) if _changes(whole) else 'list'}"
+    return ()
+
+
 def _comparison(term: AtMost | Equal, denied: bool) -> tuple[str, ...]:
     """Return the parts of a name for a comparison of integers."""
     left, right = _amount(term.left), _amount(term.right)
@@ -125,8 +149,10 @@ def _amount(term: Term) -> str:
     parts = [*subterms(term)]
     named = [part for part in parts if isinstance(part, Apply) and part.symbol.declared]
     if not named:
-        return "value"
+        return "length" if isinstance(term, Operation) and term.operator == "length" else "value"
     first = min(named, key=lambda part: part.sort != INT)
+    if length(first) in parts:
+        return f"length_of_{_called(first.symbol)}"
     summed = any(isinstance(part, Sum) and first in subterms(part) for part in parts)
     return ("total_" if first.sort == INT else "number_of_") * summed + _called(first.symbol)
 

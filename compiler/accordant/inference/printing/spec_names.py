@@ -6,12 +6,12 @@ import re
 
 from accordant.model.system import Model
 
-_DECLARATION = re.compile(r"^(?:enum\b(.*(?:\n\s.*)*)|[a-z]+\s+(\w+))", re.MULTILINE)
+_DECLARATION = re.compile(r"^(?:(?:enum|union)\b(.*(?:\n\s.*)*)|[a-z]+\s+(\w+))", re.MULTILINE)
 _REMARK = re.compile(r'""".*?"""|#[^\n]*', re.DOTALL)
 
 
 def declared_names(model: Model) -> frozenset[str]:
-    """Return the top-level names of the spec and the members of its enums.
+    """Return the top-level names of the spec and the members of its enums and unions.
 
     They are read from its text, since lowering drops definitions and records.
     """

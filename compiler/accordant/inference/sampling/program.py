@@ -20,8 +20,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -113,8 +115,8 @@ class Program:
                 bound = [n for v in variables for n in (self._slot(v), sizes[v.sort])]
                 operation = _ALL if kind == "forall" else _SOME
                 return self._put(operation, part(body), len(variables), *bound)
-            case Number() | Arithmetic() | AtMost() | Sum():
-                raise ValueError("a table of bits has no integers")
+            case Number() | Arithmetic() | AtMost() | Sum() | Operation() | Join():
+                raise ValueError("a table of bits has no integers, lists or maps")
         assert_never(term)
 
     def _symbol(

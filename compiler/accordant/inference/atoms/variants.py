@@ -1,0 +1,81 @@
+"""Atoms for variables that hold unions or nested options: each case with some of its fields."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from accordant.inference.atoms.atom import EXISTS, PART, Word, growing, rows, variables
+from accordant.inference.atoms.histories import projected, selections
+from accordant.inference.shapes import argument_shapes, cases_of, has_variant, stored_parts, unused
+from accordant.model.forms import instantiate
+from accordant.model.layout import Flat, StoredVariant, leaves
+from accordant.model.system import Model
+from accordant.model.term import BOOL, Apply, Term, Var, conjunction, equal
+
+
+def of_variants(model: Model) -> Iterator[Word]:
+    """Yield the atoms of symbols with tag columns, and of variables that are unions."""
+    lasting = growing(model)
+    for symbol, shape in argument_shapes(model).items():
+        cost = PART + (symbol.mutable and symbol not in lasting)
+        for case in cases_of(shape, _columns(shape, "y")) if has_variant(shape) else ():
+            atom = Apply(symbol, case)
+            if symbol.result != BOOL:
+                value = Var("value", symbol.result)
+                yield from _words(model, equal(atom, value), (*variables(case), value))
+            elif symbol.kind == "member":
+                yield from (
+                    Word(w.formals, w.term, 6, "member")
+                    for w in _words(model, atom, variables(case))
+                )
+            else:
+                yield from _of_relation(model, atom, cost)
+    for keys, stored in stored_parts(model):
+        if isinstance(stored, StoredVariant):
+            for row in cases_of(keys, _columns(keys, "y")):
+                for term, fields in _case_tests(stored, row):
+                    yield from _words(model, term, (*variables(row), *fields))
+
+
+def _case_tests(
+    stored: StoredVariant, row: tuple[Term, ...]
+) -> Iterator[tuple[Term, tuple[Var, ...]]]:
+    """Yield that a variable has some case with some of its fields, and the variables for these."""
+    columns = [Apply(symbol, row) for symbol in stored.symbols]
+    for case in cases_of(stored.shape, _columns(stored.shape, "z")):
+        blanks, fields = dict(unused(stored.shape, case)), variables(case)
+        tags = [
+            equal(columns[i], value)
+            for i, value in enumerate(case)
+            if i not in blanks and value not in fields
+        ]
+        for said in selections(len(fields)):
+            kept = tuple(fields[i] for i in said)
+            yield conjunction((*tags, *(equal(columns[case.index(v)], v) for v in kept))), kept
+
+
+def _of_relation(model: Model, atom: Apply, cost: int) -> Iterator[Word]:
+    free = variables(atom.arguments)
+    keys = variables(atom.arguments[: len(atom.arguments) - atom.symbol.unique])
+    for said in selections(len(free)):
+        kept = [free[i] for i in said]
+        whole = {*keys} <= {*kept}
+        for word in projected(model, [atom], kept, cost) if whole or atom.symbol.mutable else ():
+            denied = word.denied + EXISTS * (not whole)
+            yield Word(
+                word.formals,
+                word.term,
+                word.cost,
+                "atom" if atom.symbol.mutable else "rigid",
+                denied,
+            )
+
+
+def _words(model: Model, term: Term, formals: Sequence[Var]) -> Iterator[Word]:
+    for row in rows(model, [formal.sort for formal in formals]):
+        said = instantiate(term, dict(zip(formals, row, strict=True)))
+        yield Word(variables(row), said, PART + len(variables(row)), "atom", 1)
+
+
+def _columns(shape: Flat, prefix: str) -> list[Var]:
+    return [Var(f"{prefix}{i}", sort) for i, sort in enumerate(leaves(shape))]

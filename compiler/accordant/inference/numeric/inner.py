@@ -1,0 +1,163 @@
+"""Frames that extend another one: by an element of a list, a key of a map, or a second message."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import cast
+
+from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.structure import Row, Structure, Value
+from accordant.inference.numeric.frames import Frame, Inner, Sheet, variable
+from accordant.inference.numeric.templates import Templates
+from accordant.inference.shapes import cases_of, stored_parts
+from accordant.model.forms import instantiate
+from accordant.model.layout import Flat, StoredVariant, leaves
+from accordant.model.operations import at, contains, length
+from accordant.model.sorts import ListSort, MapSort
+from accordant.model.term import (
+    BOOL,
+    INT,
+    TRUE,
+    ZERO,
+    Apply,
+    Sort,
+    Symbol,
+    Term,
+    Var,
+    at_most,
+    conjunction,
+    equal,
+    free_variables,
+    negation,
+)
+
+
+def in_range(whole: Term, index: Term) -> Term:
+    """Return that an index is in the range of a list."""
+    return conjunction((at_most(ZERO, index), negation(at_most(length(whole), index))))
+
+
+def element_at(whole: Term, index: Term, columns: Sequence[Term]) -> Term:
+    """Return that a list has some element at an index."""
+    same = (equal(at(whole, index, i, column.sort), column) for i, column in enumerate(columns))
+    return conjunction((in_range(whole, index), *same))
+
+
+def contents(templates: Templates, sheet: Sheet) -> Iterator[Frame]:
+    """Yield frames for the elements of a frame's own lists and sets, keys of maps, and cases."""
+    frame = sheet.frame
+    for whole in _own(sheet):
+        match templates.collections[whole.sort]:
+            case ListSort(element=shape):
+                for columns in _cases(frame, shape):
+                    rows = partial(_elements, whole)
+                    yield _extended(frame, contains(whole, columns), columns, rows)
+            case MapSort(key=shape, value=None):
+                for columns in _cases(frame, shape):
+                    yield _extended(frame, contains(whole, columns), columns, partial(_keys, whole))
+            case MapSort(key=shape) if len(leaves(shape)) == 1:
+                yield from _with_any(templates, frame, leaves(shape))
+            case _:
+                pass
+    for _, stored in stored_parts(templates.model) if frame.is_plain else ():
+        if isinstance(stored, StoredVariant):
+            atoms = [*map(templates.atom, stored.symbols)]
+            keys = sorted(free_variables(atoms[0]), key=lambda v: (str(v.sort), v.name))
+            if [v.sort for v in keys] == [v.sort for v in frame.variables]:
+                own = [instantiate(a, dict(zip(keys, frame.variables, strict=True))) for a in atoms]
+                for columns in _cases(frame, stored.shape):
+                    guard = conjunction(map(equal, own, columns))
+                    yield _extended(frame, guard, columns, partial(_value, own))
+
+
+def indexed(templates: Templates, sheet: Sheet) -> Iterator[Frame]:
+    """Yield frames for the elements of a frame's own lists, with their index."""
+    for whole in _own(sheet):
+        declaration = templates.collections[whole.sort]
+        if isinstance(declaration, ListSort):
+            for columns in _cases(sheet.frame, declaration.element):
+                taken = (*sheet.frame.variables, *columns)
+                index = Var(f"index #{len(taken)}", INT)
+                guard, rows = element_at(whole, index, columns), partial(_numbered, whole)
+                yield _extended(sheet.frame, guard, (*columns, index), rows)._replace(further=True)
+
+
+def joined(templates: Templates, frame: Frame, later: Iterable[Frame]) -> Iterator[Frame]:
+    """Yield a guarded frame with any node that has a list, and with the row of a `later` frame."""
+    if frame.source is None or frame.inner is not None:
+        return
+    owners = (t.formals for t in templates.wholes if isinstance(t.term, Apply))
+    yield from _with_any(templates, frame, {f[0].sort for f in owners if len(f) == 1})
+    lists = {v.sort for v in frame.variables} & templates.collections.keys()
+    for other in later:
+        source = other.source
+        if source is not None and source.sort == BOOL and other.inner is None:
+            if not lists.isdisjoint(v.sort for v in other.variables):
+                names = _fresh(frame, [v.sort for v in other.variables])
+                atom = instantiate(source, dict(zip(other.variables, names, strict=True)))
+                assert isinstance(atom, Apply)
+                yield _extended(frame, atom, atom.arguments, partial(_rows, source.symbol))
+
+
+def _own(sheet: Sheet) -> Iterator[Term]:
+    """Yield the lists and maps that belong to no smaller frame."""
+    for column in sheet.wholes:
+        if isinstance(column.term, Var) or sheet.is_own(column):
+            yield column.term
+
+
+def _with_any(templates: Templates, frame: Frame, sorts: Collection[Sort]) -> Iterator[Frame]:
+    for sort in sorted(sorts, key=str):
+        if sort not in templates.computed and sort not in templates.model.singles:
+            more = _extended(frame, TRUE, _fresh(frame, [sort]), partial(_all, sort))
+            yield more._replace(further=True)
+
+
+def _fresh(frame: Frame, sorts: Iterable[Sort]) -> list[Var]:
+    counts, found = Counter(v.sort for v in frame.variables), []
+    for sort in sorts:
+        found.append(variable(sort, counts[sort]))
+        counts[sort] += 1
+    return found
+
+
+def _cases(frame: Frame, shape: Flat) -> list[tuple[Term, ...]]:
+    return cases_of(shape, _fresh(frame, leaves(shape)))
+
+
+def _extended(
+    frame: Frame, guard: Term, columns: Sequence[Term], rows: partial[Iterable[Row]]
+) -> Frame:
+    more = (column for column in columns if isinstance(column, Var))
+    inner = Inner(frame, guard, tuple(columns), rows)
+    return Frame((*frame.variables, *more), frame.source, inner=inner)
+
+
+# --- the rows that extend one of the outer frame --------------------------------------------------
+
+
+def _elements(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
+    return cast("Iterable[Row]", evaluate(whole, state, values))
+
+
+def _numbered(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
+    return [(*row, index) for index, row in enumerate(_elements(whole, state, values))]
+
+
+def _keys(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
+    entries = cast("Iterable[tuple[Row, Row]]", evaluate(whole, state, values))
+    return sorted((key for key, _ in entries), key=repr)
+
+
+def _value(columns: Sequence[Term], state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
+    return [tuple(evaluate(column, state, values) for column in columns)]
+
+
+def _all(sort: Sort, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
+    return [(element,) for element in carrier(state, sort)]
+
+
+def _rows(symbol: Symbol, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
+    return sorted(state.relations[symbol], key=repr)

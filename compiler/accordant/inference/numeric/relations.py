@@ -1,0 +1,322 @@
+"""Candidate lemmas about the contents of lists: prefixes, slices, elements, and their provenance.
+
+Lengths and the entries of maps are quantities like any other (see `mining`). A relation here is a
+candidate if it holds in all rows of a frame, or in all that satisfy one or two conditions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property
+from itertools import combinations, islice, permutations, product
+from typing import NamedTuple
+
+from accordant.finite.structure import Row, Structure, Value
+from accordant.inference.atoms.atom import in_turn
+from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
+from accordant.inference.numeric.frames import Samples, Sheet
+from accordant.inference.numeric.inner import element_at, in_range
+from accordant.inference.shapes import cases_of
+from accordant.model.forms import instantiate
+from accordant.model.layout import Flat, leaves
+from accordant.model.operations import at, contains, length, prefix, sliced
+from accordant.model.sorts import ListSort
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    INT,
+    ONE,
+    TRUE,
+    ZERO,
+    Apply,
+    Element,
+    Equal,
+    Operation,
+    Symbol,
+    Term,
+    Var,
+    arithmetic,
+    at_most,
+    conjunction,
+    conjuncts,
+    disjunction,
+    equal,
+    exists,
+    free_variables,
+    negation,
+    symbols_of,
+)
+
+_ROWS = 600
+"""The most rows in which relations are tested under conditions."""
+
+_OFFSETS, _ELEMENTS = 6, 8
+"""The most integers of a frame that serve as offsets, and the most values of one case."""
+
+_EVIDENCE = 6
+"""A guard counts only if so many rows would break a relation if the two were independent."""
+
+_SINGLES, _PAIRS = 3, 2
+"""The most guards of one relation with one condition, and with two."""
+
+
+class _Relation(NamedTuple):
+    """A formula about some `lists`. It follows from each formula of `stronger`."""
+
+    term: Term
+    lists: tuple[Term, ...]
+    stronger: tuple[Term, ...] = ()
+
+
+class Relations:
+    """Mines one frame. `known` has the relations that plain frames have found to hold always."""
+
+    def __init__(self, sheet: Sheet, samples: Samples, known: set[Term]) -> None:
+        self.sheet, self._samples, self._known = sheet, samples, known
+        self._frame, self._declared = sheet.frame, samples.templates.collections
+        self._some = sheet.rows[:: 1 + len(sheet.rows) // _ROWS]
+        self._every = (1 << len(self._some)) - 1
+        self._masks: dict[Term, int] = {}
+        self._open: list[_Relation] = []
+        self._lists = [c.term for c in sheet.wholes if self._mask(_has_elements(c.term))]
+        plain = (c.term for c in sheet.quantities if c.template.origin == "stored")
+        integers = [term for term in plain if not isinstance(term, Operation)]
+        self._offsets = sorted(integers, key=lambda term: not isinstance(term, Var))[:_OFFSETS]
+        own = (v for v in self._frame.variables if v.sort != INT and v.sort not in self._declared)
+        self._values = [*own, *integers, *(column.term for column in sheet.values)]
+        self._values += (column.term for column in sheet.wholes)
+
+    def plain(self) -> Iterator[Candidate]:
+        """Yield the relations that hold in all rows."""
+        found: dict[Term, Candidate] = {}
+        for relation in self._relations():
+            key = in_turn(self._frame.variables, relation.term)[1]
+            if key in self._known:
+                continue
+            if not self._holds(relation.term, self.sheet.rows):
+                self._open.append(relation)
+            elif self._covers(relation.term):
+                if self._frame.is_plain:
+                    self._known.add(key)
+                reasons = tuple(found[term] for term in relation.stronger if term in found)
+                found[relation.term] = Candidate(
+                    self.sheet.given, relation.term, PLAIN, reasons[:1]
+                )
+                yield found[relation.term]
+        yield from self._provenance()
+
+    def guarded(self, check: Callable[[], None]) -> Iterator[Candidate]:
+        """Yield the other relations, each under the widest conditions that make it hold."""
+        found: dict[tuple[Term, tuple[Term, ...]], Candidate] = {}
+        for relation in self._open:
+            check()
+            for guard in self._guards_of(relation):
+                stronger = ((term, guard) for term in relation.stronger)
+                reasons = tuple(found[key] for key in stronger if key in found)[:1]
+                given = (*self.sheet.given, *(part for term in guard for part in conjuncts(term)))
+                found[relation.term, guard] = Candidate(given, relation.term, GUARDED, reasons)
+                yield found[relation.term, guard]
+
+    # --- relations ----------------------------------------------------------------------------
+
+    def _relations(self) -> Iterator[_Relation]:
+        """Yield the relations among a frame's lists and values, each after the stronger ones."""
+        for pair in combinations(self._lists, 2):
+            if pair[0].sort == pair[1].sort:
+                yield _Relation(Equal(*pair), pair)
+                if isinstance(self._declared[pair[0].sort], ListSort):
+                    yield from self._between(*pair)
+        for whole in self._lists:
+            declaration = self._declared[whole.sort]
+            if isinstance(declaration, ListSort):
+                yield from self._within(whole, declaration.element)
+            elif declaration.value is None:
+                for columns in self._elements(declaration.key):
+                    yield _Relation(contains(whole, columns), (whole,))
+
+    def _between(self, first: Term, second: Term) -> Iterator[_Relation]:
+        pair = (first, second)
+        either = (prefix(first, second), prefix(second, first))
+        yield from (_Relation(term, pair, (Equal(*pair),)) for term in either)
+        yield _Relation(disjunction(either), pair, either)
+        others = [length(t) for t in self._lists if t.sort == first.sort and t not in pair]
+        for part, whole in permutations(pair):
+            for offset in (*self._offsets, *others):
+                yield _Relation(_is_slice(part, whole, offset, end=False), pair)
+            for offset in self._offsets:
+                yield _Relation(_is_slice(part, whole, offset, end=True), pair)
+                agreed = (at_most(ZERO, offset), prefix(sliced(part, ZERO, offset), whole))
+                yield _Relation(conjunction(agreed), pair, (prefix(part, whole),))
+
+    def _within(self, whole: Term, shape: Flat) -> Iterator[_Relation]:
+        indexes = [
+            index for offset in self._offsets for index in (offset, arithmetic("-", offset, ONE))
+        ]
+        indexes.append(arithmetic("-", length(whole), ONE))
+        wholes = []
+        for columns in self._elements(shape):
+            placed = tuple(element_at(whole, index, columns) for index in indexes)
+            yield from (_Relation(term, (whole,)) for term in placed)
+            yield _Relation(contains(whole, columns), (whole,), placed)
+            wholes += placed
+        sorts = leaves(shape)
+        for position, sort in enumerate(sorts) if len(sorts) > 1 else ():
+            for value, index in product((v for v in self._values if v.sort == sort), indexes):
+                field = equal(at(whole, index, position, sort), value)
+                term = conjunction((in_range(whole, index), field))
+                if self._samples.templates.is_sayable(term):
+                    yield _Relation(
+                        term, (whole,), tuple(t for t in wholes if field in conjuncts(t))
+                    )
+
+    def _elements(self, shape: Flat) -> Iterator[tuple[Term, ...]]:
+        """Yield the values of a shape whose columns are different values of the frame."""
+        columns = [Var(f"column {i}", sort) for i, sort in enumerate(leaves(shape))]
+        for case in cases_of(shape, columns):
+            free = [column for column in case if isinstance(column, Var)]
+            rows = product(*([v for v in self._values if v.sort == c.sort] for c in free))
+            for row in islice((row for row in rows if len({*row}) == len(row)), _ELEMENTS):
+                yield tuple(instantiate(t, dict(zip(free, row, strict=True))) for t in case)
+
+    def _covers(self, *terms: Term) -> bool:
+        used = frozenset[Var]().union(*map(free_variables, terms))
+        return self._frame.needs(used)
+
+    # --- conditions ---------------------------------------------------------------------------
+
+    @cached_property
+    def _conditions(self) -> dict[int, Term]:
+        """The first condition for each set of rows that some condition selects."""
+        terms = [column.term for column in self.sheet.conditions]
+        orders = self._samples.templates.model.orders
+        for one, other in combinations(dict.fromkeys((*self._offsets, *self._values)), 2):
+            if one.sort == other.sort == INT:
+                terms += (Equal(one, other), at_most(one, other), at_most(other, one))
+            elif one.sort == other.sort and one.sort not in (BOOL, *self._declared):
+                terms.append(Equal(one, other))
+                if less := orders.get(one.sort):
+                    terms += (Apply(less, (one, other)), Apply(less, (other, one)))
+        terms += (at_most(offset, ZERO) for offset in self._offsets)
+        terms += map(_has_elements, self._lists)
+        for offset, whole in product(self._offsets, self._lists):
+            terms += (at_most(offset, length(whole)), at_most(length(whole), offset))
+        found: dict[int, Term] = {}
+        for term in dict.fromkeys(terms):
+            found.setdefault(self._mask(term), term)
+            if len(conjuncts(term)) == 1:
+                found.setdefault(self._every & ~self._mask(term), negation(term))
+        return {rows: term for rows, term in found.items() if rows not in (0, self._every)}
+
+    def _guards_of(self, relation: _Relation) -> Iterator[tuple[Term, ...]]:
+        broken, telling = self._every & ~self._mask(relation.term), self._every
+        for whole in relation.lists:
+            telling &= self._mask(_has_elements(whole))
+        least = _EVIDENCE * len(self._some) / max(1, (broken & telling).bit_count())
+        least *= telling.bit_count() / len(self._some)
+        conditions = {
+            rows: term
+            for rows, term in self._conditions.items()
+            if (rows & telling & ~broken).bit_count() >= least
+        }
+        singles = {rows: (term,) for rows, term in conditions.items() if not rows & broken}
+        pairs = {
+            one & other: (conditions[one], conditions[other])
+            for one, other in combinations((r for r in conditions if r not in singles), 2)
+            if not one & other & broken and (one & other & telling).bit_count() >= least
+        }
+        covered: list[int] = []
+        for guards, most in ((singles, _SINGLES), (pairs, _PAIRS)):
+            for rows in sorted(guards, key=int.bit_count, reverse=True):
+                if most and all(rows & ~wider for wider in covered):
+                    covered.append(rows)
+                    guard: tuple[Term, ...] = guards[rows]
+                    if self._covers(relation.term, *guard) and self._holds_if(relation.term, guard):
+                        most -= 1
+                        yield guard
+
+    def _holds_if(self, term: Term, guard: Sequence[Term]) -> bool:
+        return self._holds(disjunction((negation(conjunction(guard)), term)), self.sheet.rows)
+
+    def _reader(self, term: Term) -> Callable[..., Value]:
+        return self._samples.function(term, self._frame.variables)
+
+    def _holds(self, term: Term, rows: Iterable[tuple[Structure, Row]]) -> bool:
+        read = self._reader(term)
+        return all(read(state, *row) for state, row in rows)
+
+    def _mask(self, term: Term) -> int:
+        if term not in self._masks:
+            read = self._reader(term)
+            bits = ("1" if read(state, *row) else "0" for state, row in self._some)
+            self._masks[term] = int("".join(bits), 2)
+        return self._masks[term]
+
+    # --- provenance ---------------------------------------------------------------------------
+
+    def _provenance(self) -> Iterator[Candidate]:
+        """Yield that an element, or a list that is not empty, was sent or requested."""
+        frame, model = self._frame, self._samples.templates.model
+        if frame.further or (frame.inner is not None and isinstance(frame.inner.guard, Apply)):
+            return
+        if frame.inner is not None:
+            anchors = [(TRUE, column) for column in frame.inner.columns if column.sort != BOOL]
+        else:
+            anchors = [(_has_elements(t), t) for t in self._lists if self._covers(t)]
+        histories = [h.symbol for s in (*model.requests, *model.messages) for h in s.histories]
+        found: set[Term] = set()
+        for (premise, anchor), symbol in product(anchors, histories):
+            if isinstance(anchor, Var | Element) or any(s.mutable for s in symbols_of(anchor)):
+                for column in (i for i, s in enumerate(symbol.arguments) if s == anchor.sort):
+                    cause = self._cause(premise, symbol, {column: anchor})
+                    if cause is not None and cause not in found:
+                        found.add(cause)
+                        always = premise == TRUE or self._holds(cause, self._some)
+                        given = (*self.sheet.given, *(() if always else (premise,)))
+                        yield Candidate(given, cause, PLAIN)
+
+    def _cause(self, premise: Term, symbol: Symbol, said: dict[int, Term]) -> Term | None:
+        """Return the most that is always true of a row of a history with some known columns."""
+        source = self._frame.source
+        if source and source.symbol == symbol and all(source.arguments[i] == said[i] for i in said):
+            return None
+        applies = self._reader(premise)
+        rows = [(state, row) for state, row in self._some if applies(state, *row)]
+        matching: list[Iterable[Row]] | None = [state.relations[symbol] for state, _ in rows]
+
+        def narrowed(column: int, term: Term) -> list[Iterable[Row]] | None:
+            read, found = self._reader(term), list[Iterable[Row]]()
+            for (state, row), records in zip(rows, matching or (), strict=True):
+                value = read(state, *row)
+                found.append([record for record in records if record[column] == value])
+                if not found[-1]:
+                    return None
+            return found
+
+        if not (matching := narrowed(*next(iter(said.items())))):
+            return None
+        model, inner = self._samples.templates.model, self._frame.inner
+        tags = [c for c in inner.columns if isinstance(c, Element)] if inner else []
+        for column, sort in enumerate(symbol.arguments):
+            if sort in model.singles:
+                said[column] = Apply(model.singles[sort], ())
+            for term in (*tags, *self._values, TRUE, FALSE):
+                if term.sort == sort and column not in said and (fewer := narrowed(column, term)):
+                    matching, said[column] = fewer, term
+        hidden = {i: Var(f"any {i}", s) for i, s in enumerate(symbol.arguments) if i not in said}
+        arguments = tuple(hidden.get(i) or said[i] for i in range(len(symbol.arguments)))
+        return exists(hidden.values(), Apply(symbol, arguments))
+
+
+def _has_elements(whole: Term) -> Term:
+    return negation(at_most(length(whole), ZERO))
+
+
+def _is_slice(part: Term, whole: Term, offset: Term, *, end: bool) -> Term:
+    """Return that a list is the slice of another that starts, or ends, at an offset."""
+    if end:
+        least, start, stop = length(part), arithmetic("-", offset, length(part)), offset
+    else:
+        least, start, stop = ZERO, offset, arithmetic("+", offset, length(part))
+    evident = isinstance(start, Operation)
+    same = Equal(part, sliced(whole, start, stop))
+    return same if evident else conjunction((at_most(least, offset), same))

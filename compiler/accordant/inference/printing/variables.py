@@ -1,0 +1,37 @@
+"""The names and types of quantified variables."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TypeAlias
+
+from accordant.inference.printing.values import sort_text
+from accordant.model.term import Sort, Var
+
+Names: TypeAlias = Mapping[Var, str]
+
+
+def declared(
+    variables: Sequence[Var], names: Names, type_of: Callable[[Sort], str] = sort_text
+) -> str:
+    """Return variables with their types, as a quantifier has them."""
+    sorts: dict[str, list[str]] = {}
+    for variable in variables:
+        sorts.setdefault(type_of(variable.sort), []).append(names[variable])
+    return ", ".join(f"{', '.join(found)}: {sort}" for sort, found in sorts.items())
+
+
+def name_variables(variables: Sequence[Var], taken: Iterable[str]) -> dict[Var, str]:
+    """Return short names: the first letter of the sort, for further ones those after it."""
+    used = set(taken)
+    found: dict[Var, str] = {}
+    sorts = [variable.sort for variable in variables]
+    for variable in sorted(variables, key=lambda variable: sorts.index(variable.sort)):
+        letter = variable.sort.name.removeprefix("set ").lstrip("(")[0].lower()
+        alphabet = "abcdefghijklmnopqrstuvwxyz"
+        start = alphabet.find(letter)
+        options = [alphabet[(start + i) % 26] for i in range(26)]
+        name = next(n for n in (*options, *(f"{letter}{i}" for i in range(99))) if n not in used)
+        used.add(name)
+        found[variable] = name
+    return found
