@@ -134,8 +134,3 @@ def tag_sorts(model: Model) -> frozenset[Sort]:
     shapes += (d.element for d in model.sorts_of(ListSort))
     shapes += (part for d in model.sorts_of(MapSort) for part in (d.key, d.value) if part)
     return frozenset(v.tag for shape in shapes for v in variants_in(shape) if v.name is not None)
-
-
-def collections_of(model: Model) -> dict[Sort, ListSort | MapSort]:
-    """Return the declarations of lists and maps."""
-    return {d.sort: d for d in model.sorts if isinstance(d, ListSort | MapSort)}

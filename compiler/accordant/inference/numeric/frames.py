@@ -1,7 +1,7 @@
 """Frames: the variables that a lemma quantifies over, and their values in sampled states.
 
 A plain frame has a few variables for nodes and keys. Other frames have a variable for each column
-of a history, or of a set, option or map that holds integers or lists; its rows guard these variables.
+of a history, or of a set, option or map that holds integers or lists; its rows guard them.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from typing import NamedTuple, cast
 
 from accordant.finite.compiled import Compiled
 from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.operations import rank
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
 from accordant.inference.atoms.histories import cases, places
@@ -295,7 +296,8 @@ class Sheet:
             if i not in free:
                 value = evaluate(term, state, {})
                 rows = [row for row in rows if row[i] == value]
-        found = [tuple([row[i] for i in free]) for row in sorted(rows, key=repr)]
+        order = rank if self._samples.templates.collections else repr
+        found = [tuple([row[i] for i in free]) for row in sorted(rows, key=order)]
         if not self.frame.further:
             return found
         return [(*row, x) for row in found for x in carrier(state, self.frame.variables[-1].sort)]

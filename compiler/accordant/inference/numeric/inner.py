@@ -8,6 +8,7 @@ from functools import partial
 from typing import cast
 
 from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.operations import rank
 from accordant.finite.structure import Row, Structure, Value
 from accordant.inference.numeric.frames import Frame, Inner, Sheet, variable
 from accordant.inference.numeric.templates import Templates
@@ -92,13 +93,11 @@ def joined(templates: Templates, frame: Frame, later: Iterable[Frame]) -> Iterat
     yield from _with_any(templates, frame, {f[0].sort for f in owners if len(f) == 1})
     lists = {v.sort for v in frame.variables} & templates.collections.keys()
     for other in later:
-        source = other.source
-        if source is not None and source.sort == BOOL and other.inner is None:
-            if not lists.isdisjoint(v.sort for v in other.variables):
-                names = _fresh(frame, [v.sort for v in other.variables])
-                atom = instantiate(source, dict(zip(other.variables, names, strict=True)))
-                assert isinstance(atom, Apply)
-                yield _extended(frame, atom, atom.arguments, partial(_rows, source.symbol))
+        source, sorts = other.source, [v.sort for v in other.variables]
+        if source and source.sort == BOOL and other.inner is None and not lists.isdisjoint(sorts):
+            names = dict(zip(other.variables, _fresh(frame, sorts), strict=True))
+            row = tuple(instantiate(argument, names) for argument in source.arguments)
+            yield _extended(frame, Apply(source.symbol, row), row, partial(_rows, source.symbol))
 
 
 def _own(sheet: Sheet) -> Iterator[Term]:
@@ -148,7 +147,7 @@ def _numbered(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Ite
 
 def _keys(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
     entries = cast("Iterable[tuple[Row, Row]]", evaluate(whole, state, values))
-    return sorted((key for key, _ in entries), key=repr)
+    return sorted((key for key, _ in entries), key=rank)
 
 
 def _value(columns: Sequence[Term], state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
@@ -160,4 +159,4 @@ def _all(sort: Sort, state: Structure, values: Mapping[Var, Value]) -> Iterable[
 
 
 def _rows(symbol: Symbol, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
-    return sorted(state.relations[symbol], key=repr)
+    return sorted(state.relations[symbol], key=rank)

@@ -7,13 +7,13 @@ lemmas are translated back, and proved over real lists.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any, TypeVar, get_args
 
 from msgspec import Struct, structs
 
 from accordant.diagnostics import Span
+from accordant.finite.ranges import collection_sorts
 from accordant.inference.lemma import Lemma, Part
-from accordant.inference.shapes import collections_of
 from accordant.model.forms import Names, lift_conditionals, negation_normal, quantified, rebuild
 from accordant.model.operations import empty, is_empty, length
 from accordant.model.sorts import ListSort
@@ -51,6 +51,8 @@ from accordant.model.term import (
 _UNKNOWN = Apply(Symbol("unknown length", (), INT, False, kind="parameter"), ())
 """A length that is not tracked. Like any parameter, it erases the class that it is stored in."""
 
+_TERMS = get_args(Term)
+
 _Node = TypeVar("_Node")
 
 
@@ -62,7 +64,7 @@ class Lengths:
     """Translates a model to one without lists and maps, and lemmas about that back."""
 
     def __init__(self, model: Model) -> None:
-        self.collections = collections_of(model)
+        self.collections = collection_sorts(model)
         self.model = model
         if self.collections:
             bare = structs.replace(
@@ -89,8 +91,8 @@ class Lengths:
         found: Any = node
         if isinstance(node, Sort):
             found = INT if node in self.collections else node
-        elif isinstance(node, Term) and not isinstance(node, Var):
-            found = translate(node)
+        elif isinstance(node, _TERMS) and not isinstance(node, Var):
+            found = translate(found)
         elif isinstance(node, tuple):
             found = tuple(self.converted(part, translate) for part in node)
         elif isinstance(node, Struct) and not isinstance(node, Span):

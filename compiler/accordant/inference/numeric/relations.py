@@ -153,7 +153,7 @@ class Relations:
             index for offset in self._offsets for index in (offset, arithmetic("-", offset, ONE))
         ]
         indexes.append(arithmetic("-", length(whole), ONE))
-        wholes = []
+        wholes: list[Term] = []
         for columns in self._elements(shape):
             placed = tuple(element_at(whole, index, columns) for index in indexes)
             yield from (_Relation(term, (whole,)) for term in placed)
@@ -258,6 +258,7 @@ class Relations:
         frame, model = self._frame, self._samples.templates.model
         if frame.further or (frame.inner is not None and isinstance(frame.inner.guard, Apply)):
             return
+        anchors: list[tuple[Term, Term]]
         if frame.inner is not None:
             anchors = [(TRUE, column) for column in frame.inner.columns if column.sort != BOOL]
         else:

@@ -12,13 +12,14 @@ from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
+from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.inference.atoms.atom import in_turn, liars
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.linear import coefficients, difference
 from accordant.inference.numeric.support import enumerable, finitely_supported, is_guarded
 from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables, summed
 from accordant.inference.printing.implications import plainly
-from accordant.inference.shapes import collections_of, tag_sorts
+from accordant.inference.shapes import tag_sorts
 from accordant.model.forms import instantiate, rebuild
 from accordant.model.layout import leaves
 from accordant.model.operations import get, length
@@ -88,8 +89,8 @@ class Templates:
     def __init__(self, model: Model) -> None:
         self.model = model
         self.supported = finitely_supported(model)
-        self.collections = collections_of(model)
-        self.computed = frozenset((INT, *self.collections))
+        self.collections = collection_sorts(model)
+        self.computed = computed_sorts(model)
         self.are_flat = not (self.collections or tag_sorts(model))
         """Whether the model has no lists, unions, or maps as values."""
         self._phrases, self._few = Phrases(model), enumerable(model)
@@ -206,8 +207,8 @@ class Templates:
             if entry.sort == BOOL:
                 yield entry
             elif entry.sort not in self.computed:
-                others = (self.atom(symbol) for symbol in stored if symbol.result == entry.sort)
-                for other in (Var("value", entry.sort), *others):
+                others: list[Term] = [self.atom(s) for s in stored if s.result == entry.sort]
+                for other in [*others, Var("value", entry.sort)]:
                     yield Equal(entry, other)
                     if less := self.model.orders.get(entry.sort):
                         yield from (Apply(less, (entry, other)), Apply(less, (other, entry)))

@@ -1,22 +1,26 @@
 """Reachable states of a model with integers, from random executions of the evaluator.
 
-Integers are not truncated. Inputs are small, near a literal of the spec, or near a stored value,
-so that comparisons come out both ways. Each walk has its own instance and parameters.
+Integers and lists are not truncated. Inputs are small, near a literal of the spec, or near a stored
+value, so that comparisons come out both ways. Each walk has its own instance and parameters.
 """
 
 from __future__ import annotations
 
 import random
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence, Sized
+from typing import cast
 
 from accordant.deadline import Deadline
+from accordant.finite.evaluate import evaluate
 from accordant.finite.quorums import evaluate_condition
+from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.inference.sampling import sizes
-from accordant.model.sorts import IntegerSort, SetSort
+from accordant.inference.shapes import cases_of, has_variant
+from accordant.model.sorts import IntegerSort, ListSort, SetSort
 from accordant.model.system import Action, Crashed, Forged, Model, Requested, TimedOut
-from accordant.model.term import INT, Var
+from accordant.model.term import INT, Sort, Term, Var
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import small_sets
 from accordant.modelcheck.scope import Scope, carriers, quorum_sets
@@ -33,6 +37,12 @@ _PARAMETERS = 8
 _DRAWS = 6
 """The values of the parameters that are tried for each instance, and the inputs for one step."""
 
+_PLACES = (2, 8, 64, 1 << 62)
+"""A list or map that is an input is among the first so many of its range."""
+
+_LONGEST = 200
+"""A walk ends when a list is longer; a step may double it."""
+
 
 class Walks:
     """Random executions. `broken` are the claims of the spec that one of them has violated."""
@@ -41,8 +51,11 @@ class Walks:
         self.broken: set[str] = set()
         self._model, self._machine, self._literals = model, machine(model), literals
         self._chance = random.Random(seed)
-        self._inputs = {action.name: _inputs(action) for action in model.actions}
-        self._amounts = [s for s in model.symbols if s.result == INT]
+        self._inputs = {a.name: _inputs(a, computed_sorts(model)) for a in model.actions}
+        self._cases = {action.name: [*_cases(model, action)] for action in model.actions}
+        lists = {declaration.sort for declaration in model.sorts_of(ListSort)}
+        self._lists = [s for s in model.symbols if s.result in lists]
+        self._amounts = [s for s in model.symbols if s.result == INT] + self._lists
         scopes = (
             other for one in sizes.samples(model, scope) for other in (one, *self._varied(one))
         )
@@ -105,7 +118,8 @@ class Walks:
             if state is not before:
                 yield state
                 left -= 1
-                if not left:
+                lists = (one for s in self._lists for one in state.functions[s].values())
+                if not left or any(len(cast(Sized, one)) > _LONGEST for one in lists):
                     return
 
     def _arguments(
@@ -114,7 +128,9 @@ class Walks:
         """Return arguments with which an action is enabled, preferably new ones."""
         chance, inputs = self._chance, self._inputs[action.name]
         for _ in range(_DRAWS if inputs else 1):
-            known: dict[Var, Value] = {parameter: self._integer(state) for parameter in inputs}
+            known: dict[Var, Value] = {p: self._input(p.sort, state) for p in inputs}
+            for case in map(chance.choice, self._cases[action.name]):
+                known |= {p: evaluate(term, state, {}) for p, term in case.items()}
             for parameter, values in self._machine.choices(action, state, known).items():
                 known[parameter] = chance.choice(values)
             rows = [*self._machine.enabled(action, state, known)]
@@ -125,6 +141,12 @@ class Walks:
                 return chosen
         return None
 
+    def _input(self, sort: Sort, state: Structure) -> Value:
+        if sort == INT:
+            return self._integer(state)
+        values = state.carriers[sort]  # the first is empty, and small ones come first
+        return values[self._chance.randrange(min(len(values), self._chance.choice(_PLACES)))]
+
     def _integer(self, state: Structure) -> int:
         chance, kind = self._chance, self._chance.random()
         near = chance.choice((-1, 0, 0, 1))
@@ -132,14 +154,32 @@ class Walks:
             return chance.choice(self._literals) + near
         if kind < 0.35 and self._amounts:
             value = chance.choice([*state.functions[chance.choice(self._amounts)].values()])
-            assert isinstance(value, int)
-            return value + near
+            assert isinstance(value, int | tuple)
+            return (value if isinstance(value, int) else len(value)) + near
         return chance.randint(-3, 12) if kind < 0.65 else chance.randint(1, 3)
 
 
-def _inputs(action: Action) -> list[Var]:
-    """Return the integer parameters that the environment chooses."""
+def _inputs(action: Action, computed: Collection[Sort]) -> list[Var]:
+    """Return the integers, lists and maps that the environment chooses."""
     found = [v for choice in action.choices if choice.kind == "ask" for v in choice.variables]
     if isinstance(action.trigger, Requested | TimedOut | Forged):
         found += (v for field in action.trigger.fields for v in field.variables)
-    return [v for v in found if v.sort == INT]
+    return [v for v in found if v.sort in computed]
+
+
+def _cases(model: Model, action: Action) -> Iterator[list[dict[Var, Term]]]:
+    """Yield for each input with a union or option the tags and blanks of each of its cases."""
+    match action.trigger:
+        case Requested(request=name, fields=given):
+            signatures = model.requests
+        case Forged(message=name, fields=given):
+            signatures = model.messages
+        case _:
+            return
+    for signature in (one for one in signatures if one.name == name):
+        for field, own in zip(signature.fields, given, strict=True):
+            if has_variant(field.shape):
+                cases = cases_of(field.shape, own.variables)
+                yield [
+                    {v: t for v, t in zip(own.variables, c, strict=True) if t != v} for c in cases
+                ]

@@ -11,6 +11,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import TypeAlias, assert_never
 
+from accordant.finite.ranges import collection_sorts
 from accordant.inference.printing.spec_names import declared_names
 from accordant.inference.printing.values import ANY as ANY
 from accordant.inference.printing.values import (
@@ -24,7 +25,7 @@ from accordant.inference.printing.values import some as _some
 from accordant.inference.printing.variables import Names as Names
 from accordant.inference.printing.variables import declared as declared
 from accordant.inference.printing.variables import name_variables as name_variables
-from accordant.inference.shapes import collections_of, tag_sorts, with_blanks
+from accordant.inference.shapes import tag_sorts, with_blanks
 from accordant.model.layout import (
     Flat,
     History,
@@ -102,7 +103,7 @@ class Phrases:
         self.model = model
         self.reserved = declared_names(model)
         self._whole = Values(model, lambda term: self._value(term, {}))
-        self._tags, self._collections = tag_sorts(model), collections_of(model)
+        self._tags, self._collections = tag_sorts(model), collection_sorts(model)
         self._atoms: dict[Symbol, _Atom] = {}
         self._values: dict[Symbol, Callable[[Sequence[str]], str]] = {}
         self._histories: dict[Symbol, tuple[str, SignatureLayout, History]] = {}
@@ -196,7 +197,8 @@ class Phrases:
             case StoredSet(symbol=symbol, element=element):
                 self._sets[symbol] = place, columns
                 self._atoms[symbol] = lambda row, yes: (
-                    f"{self._whole.text(element, row[columns:])} {'in' if yes else 'not in'} {place(row)}"
+                    self._whole.text(element, row[columns:])
+                    + f" {'in' if yes else 'not in'} {place(row)}"
                 )
             case StoredMap(key=key, value=value):
                 further = columns + len(leaves(key))

@@ -119,7 +119,7 @@ def _of_lists(term: Term) -> tuple[str, ...]:
     found = {part.operator: part for part in subterms(term) if isinstance(part, Operation)}
     if "prefix" in found:
         first, second = found["prefix"].arguments
-        subject = (_noun(first),) if _changes(first) else ()
+        subject = [_noun(first)] if _changes(first) else []
         verb = "agrees_with" if isinstance(term, Or) else "is_prefix_of"
         return *subject, f"{verb}_{_noun(second) if _changes(second) else 'list'}"
     for operator, verb in (("slice", "is_slice_of"), ("at", "matches"), ("contains", "is_in")):
@@ -127,7 +127,7 @@ def _of_lists(term: Term) -> tuple[str, ...]:
             whole = found[operator].arguments[0]
             part = conjuncts(term)[-1]
             own = children(part)[:1] if operator == "slice" else children(part)[1:]
-            subject = tuple(map(_noun, filter(_changes, own)))
+            subject = [*map(_noun, filter(_changes, own))]
             return *subject[:1], f"{verb}_{_noun(whole) if _changes(whole) else 'list'}"
     return ()
 

@@ -37,6 +37,7 @@ class Projection(str):
     position: int
 
     def __new__(cls, whole: str, shape: Flat, position: int) -> Self:
+        """Return a text that cannot be stated by itself."""
         made = super().__new__(cls, f"{UNWRITTEN}{whole} {position}")
         made.whole, made.shape, made.position = whole, shape, position
         return made
