@@ -17,7 +17,6 @@ from msgspec import structs
 from accordant.deadline import Deadline
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.candidate import Candidate
-from accordant.inference.numeric.queries import Queries, Strategy
 from accordant.inference.search.argument import price
 from accordant.inference.search.cti import Claim
 from accordant.inference.search.ledger import Ledger
@@ -25,6 +24,7 @@ from accordant.model.system import Assertion, Model, Property
 from accordant.model.term import Equal
 from accordant.prove.obligations import Hypothesis, Task, Transition, has_sums
 from accordant.prove.prover import Prover, Theory
+from accordant.prove.queries import Queries, Strategy
 from accordant.prove.sum_lemmas import Depth
 from accordant.verdict import Obligation
 
@@ -262,7 +262,7 @@ class Houdini(Ledger):
         work = self._work
         own = [self._hypothesis(c) for c in dict.fromkeys(given) if not isinstance(c, Assertion)]
         hypotheses = (*own, *work.properties)
-        theory = Theory(work.axioms, hypotheses, work.model.symbols, work.total, work.members)
+        theory = replace(Theory.of(work), properties=hypotheses)
         until = time.monotonic() + min(self.deadline.remaining, _PROVER_SECONDS)
         finding = Prover(theory, 0).prove(task, "glance", (), until)
         if finding.status == "unsat":

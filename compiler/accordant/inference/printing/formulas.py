@@ -393,7 +393,8 @@ class Phrases:
 
     def _equal(self, left: Term, right: Term, names: Names, yes: bool) -> str:
         if isinstance(left, Apply) and left.symbol in self._states:
-            assert isinstance(right, Element)
+            if not isinstance(right, Element):
+                raise Unsayable("a state")
             node = self._value(left.arguments[0], names)
             if left.symbol.kind == "phase":
                 if right.name not in self._phases.get(left.arguments[0].sort, ()):

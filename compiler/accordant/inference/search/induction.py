@@ -161,9 +161,7 @@ class Proofs(Ledger):
             return False
         given = [c for c, rank in ranks.items() if rank < _SPARE and not isinstance(c, Assertion)]
         own = (dataclasses.replace(self._encode(c)[1], name="other" * ranks[c]) for c in given)
-        theory = Theory(
-            work.axioms, (*own, *work.properties), work.model.symbols, work.total, work.members
-        )
+        theory = dataclasses.replace(Theory.of(work), properties=(*own, *work.properties))
         until = time.monotonic() + min(self.deadline.remaining, _INSISTING)
         finding = Prover(theory, 0).prove(task, "short" if long else "glance", (), until)
         if finding.status == "unsat":
