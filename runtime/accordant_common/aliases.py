@@ -31,6 +31,7 @@ _MOVES = {
     ("accordant.infer", "accordant.inference.printing"): (
         "phrase=formulas plainly=implications meaning=grouping titles=names declare spec_names"
     ),
+    ("accordant.inference.numeric", "accordant.prove"): "queries",
     ("accordant.explore", "accordant.modelcheck"): (
         "scope replay instance starts=initial_states assumed constants relevant=cone_of_influence "
         "headroom by_hand=interactive walks=random_walks elsewhere=trace_transfer search "
