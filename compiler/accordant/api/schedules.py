@@ -11,15 +11,15 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import pairwise, permutations, product
-from typing import Any, assert_never
+from itertools import islice, pairwise, permutations, product
+from typing import Any, assert_never, cast
 
+from accordant_runtime.checking.actions import field_shape, flat_shape
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Module
 from accordant_runtime.schedule import Schedule, loads
 from accordant_runtime.simulation.replay import ReplayError, replay
 
-from accordant.finite.integers import lookup
 from accordant.finite.naming import set_rows
 from accordant.finite.rigid import constants as rigid_constants
 from accordant.finite.structure import Row, Structure, Value
@@ -27,16 +27,17 @@ from accordant.model.layout import (
     Flat,
     Leaf,
     Product,
-    SignatureLayout,
     Stored,
     StoredLeaf,
     StoredMap,
     StoredOption,
     StoredProduct,
     StoredSet,
+    StoredVariant,
+    Variant,
     leaves,
 )
-from accordant.model.sorts import OrderedSort, RoleSort, SetSort
+from accordant.model.sorts import ListSort, MapSort, OrderedSort, RoleSort, SetSort
 from accordant.model.system import (
     Crashed,
     FieldParameters,
@@ -48,8 +49,8 @@ from accordant.model.system import (
     Started,
     TimedOut,
 )
-from accordant.model.term import BOOL, Sort, Symbol, Var
-from accordant.report.text.states import map_keys
+from accordant.model.term import Sort, Symbol, Var
+from accordant.report.text.states import map_keys, value_at
 from accordant.verdict import Step, Trace
 
 Json = Any
@@ -103,6 +104,12 @@ def _namings(model: Model, start: Structure) -> Iterator[dict[tuple[Sort, Value]
         }
 
 
+def _present(shape: Variant, values: Iterator[Value]) -> tuple[str | bool, Flat, Row] | None:
+    """Consume the columns of a variant; return its case as `Variant.split` does, or None."""
+    tag, *payload = islice(values, len(leaves(shape)))
+    return next((case for case in shape.split(payload) if case[0] == tag), None)
+
+
 class _Converter:
     def __init__(
         self, model: Model, trace: Trace, module: Module, naming: Mapping[tuple[Sort, Value], str]
@@ -113,6 +120,8 @@ class _Converter:
         self.codec = Codec(module)
         self.ordered = model.orders
         self.sets = {d.sort: d for d in model.sorts_of(SetSort)}
+        self.lists = {d.sort: d for d in model.sorts_of(ListSort)}
+        self.maps = {d.sort: d for d in model.sorts_of(MapSort)}
         self.known: dict[tuple[Sort, Value], Json] = dict(naming)
         start = trace.states[0]
         # The values that clients name and constants have come from outside, in the model's order.
@@ -120,9 +129,11 @@ class _Converter:
             sort
             for request in model.requests
             for field in request.fields
-            for sort in leaves(field.shape)
+            for sort in self._inside(leaves(field.shape))
         }
-        given = {sort for s in rigid_constants(model) for sort in (*s.arguments, s.result)}
+        given = {
+            sort for s in rigid_constants(model) for sort in self._inside((*s.arguments, s.result))
+        }
         for declaration in model.sorts_of(OrderedSort):
             sort, elements = declaration.sort, start.carriers[declaration.sort]
             zero = module.ORDEREDS[sort.name]
@@ -139,10 +150,19 @@ class _Converter:
                 self.known[sort, elements[0]] = self.codec.encode(zero)
             else:
                 self.known[sort, elements[0]] = self.codec.encode(zero)
-        self.signatures: dict[tuple[str, str], SignatureLayout] = {
-            **{("message", layout.name): layout for layout in model.messages},
-            **{("request", layout.name): layout for layout in model.requests},
+        self.signatures: dict[tuple[str, str], list[Flat]] = {
+            **{("message", m.name): [f.shape for f in m.fields] for m in model.messages},
+            **{("request", r.name): [f.shape for f in r.fields] for r in model.requests},
         }
+
+    def _inside(self, sorts: Sequence[Sort]) -> Iterator[Sort]:
+        """Yield sorts, and those of the values that their lists, sets and maps hold."""
+        for sort in sorts:
+            yield sort
+            if (of := self.lists.get(sort) or self.sets.get(sort)) is not None:
+                yield from self._inside(leaves(of.element))
+            elif (entries := self.maps.get(sort)) is not None:
+                yield from self._inside((*leaves(entries.key), *entries.value_sorts))
 
     def convert(self) -> Schedule:
         steps: list[Json] = []
@@ -200,9 +220,9 @@ class _Converter:
     def _constant(self, stored: Stored, row: Row, state: Structure) -> Json:
         match stored:
             case StoredLeaf(symbol=symbol):
-                if symbol.result == BOOL:
-                    return row in state.relations[symbol]
-                return self._value(symbol.result, lookup(symbol, state.functions[symbol], row))
+                return self._value(symbol.result, value_at(symbol, row, state))
+            case StoredVariant(symbols=symbols, shape=shape):
+                return self._flat(shape, (value_at(symbol, row, state) for symbol in symbols))
             case StoredProduct(parts=parts):
                 return [self._constant(part, row, state) for part in parts]
             case StoredOption(symbol=symbol, content=content):
@@ -245,9 +265,8 @@ class _Converter:
                     "request": {name: self._fields(layout, fields, arguments)},
                 }
             case TimedOut(timer=name, fields=fields):
-                values = [
-                    self._value(v.sort, arguments[v]) for field in fields for v in field.variables
-                ]
+                parts = self.codec.types.of_class(self.module.TIMERS[action.role, name]).parts
+                values = self._fields(list(map(field_shape, parts, fields)), fields, arguments)
                 data = {"step": "timeout", "node": node, "timer": {name: values}}
             case Started():
                 data = {"step": "start", "node": node}
@@ -273,7 +292,7 @@ class _Converter:
             case _:
                 assert_never(action.trigger)
         answers = {
-            choice.name: self._answer(choice.variables, arguments)
+            choice.name: self._answer(choice.name, choice.variables, arguments)
             for choice in action.choices
             if choice.kind == "ask"
         }
@@ -281,22 +300,22 @@ class _Converter:
 
     def _fields(
         self,
-        layout: SignatureLayout,
+        shapes: Sequence[Flat],
         fields: Sequence[FieldParameters],
         arguments: Mapping[Var, Value],
     ) -> list[Json]:
         found: list[Json] = []
-        for field, parameters in zip(layout.fields, fields, strict=True):
+        for shape, parameters in zip(shapes, fields, strict=True):
             if parameters.present is not None and not arguments[parameters.present]:
                 found.append(None)
             else:
                 values = iter([arguments[variable] for variable in parameters.variables])
-                found.append(self._flat(field.shape, values))
+                found.append(self._flat(shape, values))
         return found
 
-    def _answer(self, variables: Sequence[Var], arguments: Mapping[Var, Value]) -> Json:
-        values = [self._value(variable.sort, arguments[variable]) for variable in variables]
-        return values[0] if len(values) == 1 else values
+    def _answer(self, name: str, variables: Sequence[Var], arguments: Mapping[Var, Value]) -> Json:
+        shape = flat_shape(self.codec.types.answers()[name], (v.sort for v in variables))
+        return self._flat(shape, (arguments[variable] for variable in variables))
 
     def _flat(self, shape: Flat, values: Iterator[Value]) -> Json:
         match shape:
@@ -304,6 +323,12 @@ class _Converter:
                 return self._value(sort, next(values))
             case Product(parts=parts):
                 return [self._flat(part, values) for part in parts]
+            case Variant():
+                if (present := _present(shape, values)) is None:
+                    return None
+                label, case, own = present
+                content = self._flat(case, iter(own))
+                return content if shape.name is None else {label: content}
         assert_never(shape)
 
     def _value(self, sort: Sort, element: Value) -> Json:
@@ -313,6 +338,14 @@ class _Converter:
         if declaration is not None:
             rows = set_rows(declaration, self.trace.states[0], element)
             return [self._flat(declaration.element, iter(row)) for row in sorted(rows, key=repr)]
+        if sort in self.lists:
+            of = self.lists[sort].element
+            return [self._flat(of, iter(row)) for row in cast("Sequence[Row]", element)]
+        if sort in self.maps:
+            key, inner = self.maps[sort].key, self.maps[sort].value
+            entry = key if inner is None else Product((key, inner))
+            entries = cast("frozenset[tuple[Row, Row]]", element)
+            return sorted((self._flat(entry, iter(k + v)) for k, v in entries), key=json.dumps)
         if sort in self.ordered:
             raise _DifferentChoice(f"{element} is not a value that the code has created")
         return element
@@ -332,10 +365,9 @@ class _Converter:
     def _learn(self, stored: Stored, row: Row, value: Any, state: Structure) -> None:
         match stored:
             case StoredLeaf(symbol=symbol):
-                if symbol.result == BOOL:
-                    self._agree(row in state.relations[symbol], value)
-                else:
-                    self._bind(symbol.result, lookup(symbol, state.functions[symbol], row), value)
+                self._bind(symbol.result, value_at(symbol, row, state), value)
+            case StoredVariant(symbols=symbols, shape=shape):
+                self._bind_flat(shape, (value_at(symbol, row, state) for symbol in symbols), value)
             case StoredProduct(parts=parts):
                 for part, inner in zip(parts, self._parts(value), strict=True):
                     self._learn(part, row, inner, state)
@@ -353,7 +385,7 @@ class _Converter:
                             self._learn(inner_stored, (*row, element), entries[entry], state)
             case StoredSet(symbol=symbol, element=element):
                 # Ordered values in it have been in a variable or message of their own.
-                if all(sort not in self.ordered for sort in leaves(element)):
+                if all(sort not in self.ordered for sort in self._inside(leaves(element))):
                     rows = self._rows(symbol, row, state)
                     elements = [self._flat(element, iter(r)) for r in rows]
                     self._agree(sorted(elements, key=json.dumps), self.codec.encode(value))
@@ -369,6 +401,16 @@ class _Converter:
             case Product(parts=parts):
                 for part, inner in zip(parts, self._parts(value), strict=True):
                     self._bind_flat(part, values, inner)
+            case Variant():
+                present = _present(shape, values)
+                self._agree(present is None, value is None)
+                if present is not None:
+                    label, case, own = present
+                    if shape.name is not None:
+                        self._agree([label], list(self.codec.encode(value)))
+                    self._bind_flat(case, iter(own), value)
+            case _:
+                assert_never(shape)
 
     @staticmethod
     def _parts(value: Any) -> list[Any]:
@@ -377,6 +419,12 @@ class _Converter:
         return [getattr(value, name) for name in type(value).__dataclass_fields__]
 
     def _bind(self, sort: Sort, element: Value, value: Any) -> None:
+        if sort in self.lists:
+            rows = cast("Sequence[Row]", element)
+            self._agree(len(rows), len(value))
+            for row, member in zip(rows, value, strict=True):
+                self._bind_flat(self.lists[sort].element, iter(row), member)
+            return
         encoded = self.codec.encode(value)
         if sort in self.ordered:
             self.known.setdefault((sort, element), encoded)

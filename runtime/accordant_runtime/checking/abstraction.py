@@ -7,7 +7,7 @@ if the value had been in the carrier all along. Where a step may have given a gh
 values that nobody had spoken of (see `sweeps`), all steps are taken again for that. The carrier
 of a counter has no gaps, and goes on above the highest value for as many steps as a handler can
 count in one step. That of a sort of sets has those that were in messages, requests and outputs, as
-sets of rows. Integers stand for themselves and need no carrier. What a node's variables hold is
+sets of rows. Integers, lists and maps are computed and need no carrier. A node's variables are
 mapped by the layouts, which say where a variable lies in the model's symbols.
 """
 
@@ -16,7 +16,7 @@ from __future__ import annotations
 import enum
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from itertools import combinations, product
 from math import comb
@@ -42,11 +42,18 @@ from accordant.model.layout import (
     StoredOption,
     StoredProduct,
     StoredSet,
+    StoredVariant,
+    Variant,
     leaves,
+)
+from accordant.model.layout import (
+    symbols_in as symbols_in,
 )
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -60,6 +67,7 @@ from accordant_common.errors import AccordantError
 from accordant_runtime.contract import Message, Module, NodeId, Role
 from accordant_runtime.integers import show
 from accordant_runtime.membership import parameters
+from accordant_runtime.types import Types
 
 Rows: TypeAlias = dict[Symbol, dict[Row, Hashable]]
 """The meaning of symbols at some rows; of a relation the rows of which it holds, with True."""
@@ -143,6 +151,13 @@ class Abstraction:
         self._highest: dict[Sort, Any] = {Sort(n): zero for n, zero in module.ORDEREDS.items()}
         self._plain: dict[Sort, _Plain] = {}
         self._begun = False
+        self._labels = {
+            case.make: label
+            for union in Types(module).unions()
+            for label, case in zip(union.names, union.cases, strict=True)
+        }
+        self._first: Mapping[Sort, tuple[Hashable, ...]] = {}  # the carriers at the start
+        self._lists: dict[Sort, tuple[tuple[Any, ...], tuple[Row, ...]]] = {}  # the last one mapped
         self.state = LiveState(machine, self._first_structure(module, cluster, code))
         self.members = self.state.members
         self._plain = {
@@ -158,9 +173,9 @@ class Abstraction:
             symbol
             for role in model.roles
             for variable in role.variables
-            if variable.kind == "const" and isinstance(variable.stored, StoredMap)
+            if variable.kind == "const"
             for symbol in symbols_in(variable.stored)
-            if symbol.result != BOOL
+            if symbol.result != BOOL and len(symbol.arguments) > 1
         ]
         for symbol in self._tables:
             self._complete(symbol, {})
@@ -183,8 +198,43 @@ class Abstraction:
             case Product(parts=parts):
                 values = zip(parts, _parts(value), strict=True)
                 return tuple(column for part, v in values for column in self.columns(part, v))
+            case Variant():
+                return self._variant(shape, value)
             case _:
                 assert_never(shape)
+
+    def _variant(self, shape: Variant, value: Any) -> Row:
+        tag: Hashable = value is not None
+        if shape.name is not None:
+            tag = self._labels.get(type(value))
+            if tag not in shape.labels:
+                raise Foreign(f"{show(value)} is not a case of {shape.name}")
+        row = [tag]
+        for label, case in zip(shape.labels, shape.cases, strict=True):
+            row += (
+                self.columns(case, value) if label == tag else map(self.some_element, leaves(case))
+            )
+        return tuple(row)
+
+    def _list(self, declaration: ListSort, value: Any) -> tuple[Row, ...]:
+        """Return the rows of a list. Logs share long prefixes, which are mapped only once."""
+        if not isinstance(value, tuple):
+            raise Foreign(f"{show(value):.80} is not a {declaration.sort}")
+        last, rows = self._lists.get(declaration.sort, ((), ()))
+        if value == last[: len(value)]:
+            return rows[: len(value)]
+        if value[: len(last)] != last:
+            rows = ()
+        rows += tuple([self.columns(declaration.element, part) for part in value[len(rows) :]])
+        if self._begun and 2 * len(value) > len(last):  # a short batch does not displace the log
+            self._lists[declaration.sort] = value, rows
+        return rows
+
+    def _map(self, declaration: MapSort, value: Any) -> frozenset[tuple[Row, Row]]:
+        key, inner = declaration.key, declaration.value
+        if inner is None:
+            return frozenset([(self.columns(key, member), ()) for member in value])
+        return frozenset([(self.columns(key, k), self.columns(inner, v)) for k, v in value.items()])
 
     def element(self, sort: Sort, value: Any) -> Hashable:
         """Return the element that `value` is, after growing the carrier if it is new."""
@@ -203,6 +253,10 @@ class Abstraction:
             return bool(value)
         element: Hashable = value
         declaration = self._kinds[sort]
+        if isinstance(declaration, ListSort):
+            return self._list(declaration, value)
+        if isinstance(declaration, MapSort):
+            return self._map(declaration, value)
         if isinstance(declaration, SetSort):
             element = frozenset([self.columns(declaration.element, member) for member in value])
         if sort in self._spare:
@@ -216,10 +270,17 @@ class Abstraction:
         return element
 
     def some_element(self, sort: Sort) -> Hashable:
-        """Return the first element of a sort; of the integers, their default."""
+        """Return the first element of a sort; of integers, lists and maps, their default."""
         if sort == INT:
             return 0
-        return False if sort == BOOL else self.state.structure.carriers[sort][0]
+        if sort == BOOL:
+            return False
+        declaration = self._kinds[sort]
+        if isinstance(declaration, ListSort | MapSort):
+            return () if isinstance(declaration, ListSort) else frozenset()
+        if isinstance(declaration, EnumSort):
+            return declaration.elements[0]
+        return self._first.get(sort, (frozenset(),))[0]
 
     def content(
         self, layout: SignatureLayout, message: Message
@@ -293,6 +354,11 @@ class Abstraction:
             case StoredProduct(parts=parts):
                 for part, part_value in zip(parts, _parts(value), strict=True):
                     self._store(part, part_value, prefix, rows)
+            case StoredVariant(symbols=symbols, shape=variant):
+                for symbol, column in zip(symbols, self.columns(variant, value), strict=True):
+                    table = rows.setdefault(symbol, {})
+                    if symbol.result != BOOL or column:
+                        table[prefix] = column
             case StoredOption(symbol=symbol, content=content):
                 table = rows.setdefault(symbol, {})
                 if value is not None:
@@ -457,15 +523,12 @@ class Abstraction:
                     self.members[sort] = set(declaration.elements)
                 case SetSort():
                     self.members[sort] = {frozenset()}
-                case OpaqueSort() | QuorumSort() | IntegerSort():
+                case OpaqueSort() | QuorumSort() | IntegerSort() | ListSort() | MapSort():
                     self.members[sort] = set()
                 case _:
                     assert_never(declaration)
         self._count_quorums(parameters(module, cluster))
-        constants: dict[Symbol, Any] = {}
-        for node in code.values():
-            for symbol, rows in self._rows_of(node, constants=True).items():
-                constants.setdefault(symbol, {}).update(rows)
+        self._constants(code)  # puts their values into `members`; blanks are not known yet
         carriers: dict[Sort, tuple[Any, ...]] = {}
         for sort, declaration in self._kinds.items():
             match declaration:
@@ -478,8 +541,12 @@ class Abstraction:
                     carriers[sort] = named or (Unnamed(sort.name),)
                 case EnumSort() | QuorumSort() | SetSort() | IntegerSort():
                     pass  # `rigid_structure` makes these
+                case ListSort() | MapSort():
+                    carriers[sort] = (self.some_element(sort),)
                 case _:
                     assert_never(declaration)
+        self._first = carriers
+        constants = self._constants(code)
         owners = {
             sort: {element: element.owner for element in carriers[sort][1:]}
             for sort in self._model.owners
@@ -500,6 +567,13 @@ class Abstraction:
         return initial_structure(
             self._model, replace(rigid, functions={**rigid.functions, **keyed})
         )
+
+    def _constants(self, code: Mapping[NodeId, Role]) -> dict[Symbol, Any]:
+        constants: dict[Symbol, Any] = {}
+        for node in code.values():
+            for symbol, rows in self._rows_of(node, constants=True).items():
+                constants.setdefault(symbol, {}).update(rows)
+        return constants
 
     def _count_quorums(self, values: Mapping[str, int]) -> None:
         """Refuse a cluster with too many quorums: there are twice as many with each further node.
@@ -546,20 +620,6 @@ def field_values(message: Any) -> list[Any]:
 def _parts(value: Any) -> Sequence[Any]:
     """Return the parts of a tuple or record."""
     return value if isinstance(value, tuple) else field_values(value)
-
-
-def symbols_in(stored: Stored) -> Iterator[Symbol]:
-    """Yield the symbols that a variable lies in."""
-    match stored:
-        case StoredLeaf(symbol=symbol) | StoredOption(symbol=symbol) | StoredSet(symbol=symbol):
-            yield symbol
-        case StoredProduct(parts=parts):
-            for part in parts:
-                yield from symbols_in(part)
-        case StoredMap(value=value):
-            yield from symbols_in(value)
-        case _:
-            assert_never(stored)
 
 
 def _width(shape: Flat) -> int:

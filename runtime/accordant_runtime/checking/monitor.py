@@ -34,7 +34,7 @@ from accordant_runtime.checking.abstraction import (
     field_values,
     symbols_in,
 )
-from accordant_runtime.checking.actions import flat_shape, picked, trigger_name
+from accordant_runtime.checking.actions import field_shape, flat_shape, picked, trigger_name
 from accordant_runtime.checking.assumed import assumed
 from accordant_runtime.checking.changes import UNCHANGED, Changes, Tracker
 from accordant_runtime.checking.coverage import Coverage, event_of
@@ -90,7 +90,9 @@ class Monitor:
         self._checked = [p.name for p in model.properties if invariants or p.kind == "safety"]
         self._actions: dict[tuple[str, type, str], list[Action]] = defaultdict(list)
         # All sets are there: a carrier just has those that the run has come to speak of.
-        actions = [replace(action, guard=action.enabling) for action in model.actions]
+        actions = [
+            replace(action, guard=action.enabling) for action in model.actions if not action.raises
+        ]
         for action in actions:
             key = (action.role, type(action.trigger), trigger_name(action))
             self._actions[key].append(action)
@@ -630,7 +632,7 @@ class Monitor:
         ):
             parts = types.of_class(class_).parts
             fields_ = tuple(
-                flat_shape(part, (v.sort for v in parameter.variables))
+                field_shape(part, parameter)
                 for part, parameter in zip(parts, trigger.fields, strict=True)
             )
         answers = {

@@ -9,14 +9,15 @@ from __future__ import annotations
 from random import Random
 from typing import Any
 
-from accordant.model.layout import Flat, Product
-from accordant.model.sorts import SetSort
+from accordant.model.layout import Flat, Product, Variant
+from accordant.model.sorts import ListSort, MapSort, SetSort
 from accordant.model.system import Model
 
 from accordant_runtime.checking.abstraction import field_values
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.membership import nodes
 from accordant_runtime.simulation.workload import Arrival, RandomWorkload
+from accordant_runtime.types import Types
 
 
 class Possible:
@@ -27,6 +28,10 @@ class Possible:
         self._fields = {module.REQUESTS[r.name]: r.fields for r in model.requests}
         self._fields |= {module.MESSAGES[m.name]: m.fields for m in model.messages}
         self._elements = {d.sort: d.element for d in model.sorts_of(SetSort)}
+        self._elements |= {d.sort: d.element for d in model.sorts_of(ListSort)}
+        for d in model.sorts_of(MapSort):
+            self._elements[d.sort] = d.key if d.value is None else Product((d.key, d.value))
+        self._unions = {case.make: u for u in Types(module).unions() for case in u.cases}
         self._owners = {sort: owner.result.name for sort, owner in model.owners.items()}
 
     def __call__(self, message: Message) -> bool:
@@ -41,9 +46,13 @@ class Possible:
         if isinstance(shape, Product):
             parts = value if isinstance(value, tuple) else field_values(value)
             return all(self._fits(s, part) for s, part in zip(shape.parts, parts, strict=True))
+        if isinstance(shape, Variant):
+            case = 0 if shape.name is None else self._unions[type(value)].index(value)
+            return value is None or self._fits(shape.cases[case], value)
         element = self._elements.get(shape.sort)
         if element is not None:
-            return all(self._fits(element, member) for member in value)
+            members = value.items() if isinstance(value, dict) else value
+            return all(self._fits(element, member) for member in members)
         owner = self._owners.get(shape.sort)
         if owner is not None:  # the least value has none
             return (value.number == 0) == (value.owner == "") and (

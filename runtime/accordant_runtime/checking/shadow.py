@@ -21,16 +21,29 @@ from accordant.model.layout import (
     StoredOption,
     StoredProduct,
     StoredSet,
+    StoredVariant,
     VariableLayout,
+    Variant,
 )
-from accordant.model.term import INT
+from accordant.model.term import Sort
 
 from accordant_runtime.checking.recorded import NodeTrace, RecordedStep, packed
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.contract import Effects, Module, Role
 from accordant_runtime.node import Node, keep
 from accordant_runtime.step import call
-from accordant_runtime.types import BoolShape, IntegerShape, OpaqueShape
+from accordant_runtime.types import (
+    BoolShape,
+    EnumShape,
+    IntegerShape,
+    ListShape,
+    MapShape,
+    OpaqueShape,
+    OptionShape,
+    SetShape,
+    Shape,
+    TupleShape,
+)
 
 
 class ForeignEffects(Exception):
@@ -146,60 +159,58 @@ class Shadow:
         return True
 
     def _write(self, data: Json) -> Any:
-        """Return a recorded write; types come from the layout of the variable in the model."""
+        """Return a recorded write."""
         name, keys, value = data
         stored = next((v.stored for v in self._layout.variables if v.name == name), None)
         if stored is None:
             raise CodecError(f"{self.node.role} has no variable {name!r}")
+        code = self.node.code
         if name == "state":
-            code = self.node.code
             states: Any = type(getattr(code, code.VARIABLES[name]))
             return self._module.Write(name, (), states(value))
+        stated = self._codec.types.variables(type(code))
+        shape = stated.get(code.VARIABLES.get(name, "")) or self._shape(stored)
         known: list[object] = []
         for key in keys:
-            if isinstance(stored, StoredSet) and len(known) == len(keys) - 1:
-                element = self._flat(stored.element, key)
-                return self._module.Write(
-                    name, (*known, element), self._codec.decode(BoolShape(), value)
-                )
-            if not isinstance(stored, StoredMap):
-                raise CodecError(f"{name!r} has no entries")
-            known.append(self._flat(stored.key, key))
-            stored = stored.value
-        return self._module.Write(name, tuple(known), self._stored(stored, value))
+            last = len(known) == len(keys) - 1
+            match shape:
+                case MapShape(key=of, value=shape):
+                    known.append(self._codec.decode(of, key))
+                case SetShape(element=of) if last:
+                    known.append(self._codec.decode(of, key))
+                    shape = BoolShape()
+                case ListShape() if last:  # the value is a list of one element, or of none
+                    known.append(self._codec.decode(IntegerShape(), key))
+                case _:
+                    raise CodecError(f"{name!r} has no entries")
+        if isinstance(shape, MapShape):
+            raise CodecError("a map must be written entry by entry")
+        return self._module.Write(name, tuple(known), self._codec.decode(shape, value))
 
-    def _stored(self, stored: Stored, data: Json) -> Any:
+    def _shape(self, stored: Stored | Flat) -> Shape:
+        """Return the shape of a variable of an older module, which does not state it."""
         match stored:
             case StoredLeaf(symbol=symbol):
-                return self._flat(Leaf(symbol.result), data)
-            case StoredProduct(parts=parts):
-                values = [self._stored(p, d) for p, d in zip(parts, data, strict=True)]
-                return self._product(stored.record, values)
+                return self._shape(Leaf(symbol.result))
+            case StoredProduct(record=str(record)) | Product(record=str(record)):
+                return self._codec.types.of_class(self._module.RECORDS[record])
+            case StoredProduct() | Product():
+                return TupleShape(tuple(map(self._shape, stored.parts)))
             case StoredOption(content=content):
-                return None if data is None else self._flat(content, data)
+                return OptionShape(self._shape(content))
             case StoredSet(element=element):
-                return frozenset(self._flat(element, d) for d in data)
-            case StoredMap():
-                raise CodecError("a map must be written entry by entry")
+                return SetShape(self._shape(element))
+            case StoredMap(key=key, value=value):
+                return MapShape(self._shape(key), self._shape(value))
+            case Leaf(sort=Sort(name=name)):
+                if isinstance(zero := self._module.ORDEREDS.get(name), tuple):
+                    return self._codec.types.of_class(type(zero))
+                enum = self._module.ENUMS.get(name)
+                return OpaqueShape(name) if enum is None else EnumShape(enum)
+            case StoredVariant() | Variant():
+                raise CodecError("the module does not state the types of its variables")
             case _:
                 assert_never(stored)
-
-    def _product(self, record: str | None, parts: list[Any]) -> Any:
-        return tuple(parts) if record is None else self._module.RECORDS[record](*parts)
-
-    def _flat(self, shape: Flat, data: Json) -> Any:
-        if isinstance(shape, Product):
-            values = [self._flat(p, d) for p, d in zip(shape.parts, data, strict=True)]
-            return self._product(shape.record, values)
-        if shape.sort == INT:
-            return self._codec.decode(IntegerShape(), data)
-        name = shape.sort.name
-        zero = self._module.ORDEREDS.get(name)
-        if isinstance(zero, tuple) and isinstance(data, list):
-            return type(zero)(*data)
-        if name in self._module.ENUMS:
-            return self._module.ENUMS[name](data)
-        return self._codec.decode(OpaqueShape(name), data)
 
 
 def _packed(effects: list[Json] | None) -> bytes | None:

@@ -15,7 +15,7 @@ from accordant.finite.integers import has_integers
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import apply
 from accordant.model.layout import Flat
-from accordant.model.sorts import EnumSort, IntegerSort, OrderedSort, SetSort
+from accordant.model.sorts import EnumSort, IntegerSort, ListSort, MapSort, OrderedSort, SetSort
 from accordant.model.system import (
     Crashed,
     FieldParameters,
@@ -286,9 +286,8 @@ def _elements(painter: Painter, structure: Structure) -> Data:
     elements: dict[str, Data] = {}
     for declaration in painter.model.sorts:
         sort = declaration.sort
-        names: list[Data] = [painter.naming(sort, e) for e in structure.carriers[sort]]
-        if not isinstance(declaration, EnumSort | SetSort | IntegerSort):
-            elements[sort.name] = names
+        if not isinstance(declaration, EnumSort | SetSort | IntegerSort | ListSort | MapSort):
+            elements[sort.name] = [painter.naming(sort, e) for e in structure.carriers[sort]]
         faulty: list[Data] = [*painter.faulty(structure, sort)]
         if faulty:
             elements[f"faulty {sort}"] = faulty

@@ -7,7 +7,7 @@ outputs of the past. What is as it was initially is not told.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 from typing import TypeAlias, assert_never, cast
@@ -15,7 +15,7 @@ from typing import TypeAlias, assert_never, cast
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER, lookup
 from accordant.finite.naming import Naming
-from accordant.finite.structure import Row, Structure
+from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure
 from accordant.model.layout import (
     Flat,
@@ -28,11 +28,15 @@ from accordant.model.layout import (
     StoredOption,
     StoredProduct,
     StoredSet,
+    StoredVariant,
     leaves,
+    symbols_in,
 )
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -100,10 +104,11 @@ class Painter:
         naming, lines = self.naming, list[str]()
         for declaration in self.model.sorts:
             sort = declaration.sort
-            names = [naming(sort, element) for element in structure.carriers[sort]]
+            computed = isinstance(declaration, ListSort | MapSort)  # their ranges can be large
+            names = [] if computed else [naming(sort, e) for e in structure.carriers[sort]]
             match declaration:
-                case EnumSort() | SetSort() | IntegerSort():  # their values describe themselves
-                    continue
+                case EnumSort() | SetSort() | IntegerSort() | ListSort() | MapSort():
+                    continue  # their values describe themselves
                 case QuorumSort() if declaration.met is not None:  # it is told by the parameters
                     continue
                 case OrderedSort():
@@ -167,15 +172,13 @@ class Painter:
                 if name.startswith("(") and isinstance(stored.key, Product):
                     name = name[1:-1]
                 yield from self._stored(stored.value, f"{place}[{name}]", prefix + key, structure)
-        elif isinstance(stored, StoredProduct) and any(
-            isinstance(part, StoredMap) for part in stored.parts
-        ):
+        elif isinstance(stored, StoredProduct) and _has_map(stored):
             names = stored.names or tuple(map(str, range(len(stored.parts))))
             for name, part in zip(names, stored.parts, strict=True):
                 yield from self._stored(part, f"{place}.{name}", prefix, structure)
         else:
             value = self._value(stored, prefix, structure)
-            sorts = _symbols(stored)[0].arguments
+            sorts = next(symbols_in(stored)).arguments
             other = tuple(OTHER if s == INT else v for s, v in zip(sorts, prefix, strict=False))
             default = None if other == prefix else self._value(stored, other, structure)
             if value != default:
@@ -184,11 +187,9 @@ class Painter:
     def _value(self, stored: Stored, prefix: Row, structure: Structure) -> str:
         match stored:
             case StoredLeaf(symbol=symbol):
-                if symbol.result == BOOL:
-                    return "true" if prefix in structure.relations[symbol] else "false"
-                return self.naming(
-                    symbol.result, lookup(symbol, structure.functions[symbol], prefix)
-                )
+                return self.naming(symbol.result, value_at(symbol, prefix, structure))
+            case StoredVariant(symbols=symbols, shape=shape):
+                return self.flat(shape, tuple(value_at(s, prefix, structure) for s in symbols))
             case StoredOption(symbol=symbol, content=content):
                 rows = self._below(symbol, prefix, structure)
                 texts = [f"some {self.flat(content, row)}" for row in rows]
@@ -244,6 +245,13 @@ class Painter:
         return call(layout.name, fields) + where
 
 
+def value_at(symbol: Symbol, row: Row, structure: Structure) -> Value:
+    """Return the value of a function or relation."""
+    if symbol.result == BOOL:
+        return row in structure.relations[symbol]
+    return lookup(symbol, structure.functions[symbol], row)
+
+
 def map_keys(stored: StoredMap, prefix: Row, structure: Structure) -> list[Row]:
     """Return the keys of the map at `prefix` in order; of integers, those that have an entry."""
     sorts = leaves(stored.key)
@@ -251,28 +259,33 @@ def map_keys(stored: StoredMap, prefix: Row, structure: Structure) -> list[Row]:
         return list(product(*(carrier(structure, sort) for sort in sorts)))
     keys = {
         row[len(prefix) : len(prefix) + len(sorts)]
-        for symbol in _symbols(stored)
+        for symbol in symbols_in(stored)
         for row in (structure.relations if symbol.result == BOOL else structure.functions)[symbol]
         if row[: len(prefix)] == prefix
     }
     return sorted((k for k in keys if OTHER not in k), key=lambda k: _rank(sorts, k, structure))
 
 
-def _symbols(stored: Stored) -> list[Symbol]:
-    match stored:
-        case StoredMap(value=value):
-            return _symbols(value)
-        case StoredProduct(parts=parts):
-            return [symbol for part in parts for symbol in _symbols(part)]
-        case _:
-            return [stored.symbol]
+def _has_map(stored: Stored) -> bool:
+    if isinstance(stored, StoredProduct):
+        return any(map(_has_map, stored.parts))
+    return isinstance(stored, StoredMap)
 
 
-def _rank(sorts: Sequence[Sort], row: Row, structure: Structure) -> list[int]:
-    return [
-        cast(int, element) if sort == INT else carrier(structure, sort).index(element)
-        for sort, element in zip(sorts, row, strict=True)
-    ]
+def _rank(sorts: Sequence[Sort], row: Row, structure: Structure) -> list[tuple[int, str]]:
+    """Return a key that orders rows by the carriers, and lists and maps by their size."""
+
+    def rank(sort: Sort, element: Value) -> tuple[int, str]:
+        if sort == INT:
+            return cast(int, element), ""
+        elements = carrier(structure, sort)
+        if elements[0] in ((), frozenset()) and element not in elements:
+            members = cast("Collection[Value]", element)
+            ordered = sorted(map(repr, members)) if isinstance(members, frozenset) else members
+            return len(elements) + len(members), repr(ordered)
+        return elements.index(element), ""
+
+    return list(map(rank, sorts, row))
 
 
 def call(name: str, fields: Sequence[str]) -> str:
