@@ -276,11 +276,11 @@ class Abstraction:
         if sort == BOOL:
             return False
         declaration = self._kinds[sort]
-        if isinstance(declaration, ListSort | MapSort):
-            return () if isinstance(declaration, ListSort) else frozenset()
+        if isinstance(declaration, ListSort):
+            return ()
         if isinstance(declaration, EnumSort):
             return declaration.elements[0]
-        return self._first.get(sort, (frozenset(),))[0]
+        return self._first[sort][0] if sort in self._first else frozenset()
 
     def content(
         self, layout: SignatureLayout, message: Message
@@ -542,7 +542,7 @@ class Abstraction:
                 case EnumSort() | QuorumSort() | SetSort() | IntegerSort():
                     pass  # `rigid_structure` makes these
                 case ListSort() | MapSort():
-                    carriers[sort] = (self.some_element(sort),)
+                    pass  # and the ranges of these
                 case _:
                     assert_never(declaration)
         self._first = carriers
@@ -563,7 +563,6 @@ class Abstraction:
             )
         except ValueError as error:
             raise CheckingError(str(error)) from None
-        self.members = {sort: set(elements) for sort, elements in rigid.carriers.items()}
         return initial_structure(
             self._model, replace(rigid, functions={**rigid.functions, **keyed})
         )

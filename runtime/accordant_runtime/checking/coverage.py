@@ -90,7 +90,9 @@ class Coverage:
 def handlers(model: Model) -> Iterator[Action]:
     """Yield the actions that are handlers of the spec."""
     for action in model.actions:
-        if not isinstance(action.trigger, system.Crashed | system.Forged) and not action.skips:
+        if isinstance(action.trigger, system.Crashed | system.Forged):
+            continue
+        if not action.skips and not action.raises:
             yield action
 
 

@@ -7,14 +7,16 @@ outputs of the past. What is as it was initially is not told.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
-from typing import TypeAlias, assert_never, cast
+from typing import Any, TypeAlias, assert_never
 
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER, lookup
 from accordant.finite.naming import Naming
+from accordant.finite.operations import rank
+from accordant.finite.ranges import Range
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure
 from accordant.model.layout import (
@@ -272,20 +274,14 @@ def _has_map(stored: Stored) -> bool:
     return isinstance(stored, StoredMap)
 
 
-def _rank(sorts: Sequence[Sort], row: Row, structure: Structure) -> list[tuple[int, str]]:
-    """Return a key that orders rows by the carriers, and lists and maps by their size."""
-
-    def rank(sort: Sort, element: Value) -> tuple[int, str]:
-        if sort == INT:
-            return cast(int, element), ""
-        elements = carrier(structure, sort)
-        if elements[0] in ((), frozenset()) and element not in elements:
-            members = cast("Collection[Value]", element)
-            ordered = sorted(map(repr, members)) if isinstance(members, frozenset) else members
-            return len(elements) + len(members), repr(ordered)
-        return elements.index(element), ""
-
-    return list(map(rank, sorts, row))
+def _rank(sorts: Sequence[Sort], row: Row, structure: Structure) -> list[tuple[Any, ...]]:
+    """Return a key that orders rows by the carriers; computed values by themselves."""
+    return [
+        rank(element)
+        if sort == INT or isinstance(elements := carrier(structure, sort), Range)
+        else (elements.index(element),)
+        for sort, element in zip(sorts, row, strict=True)
+    ]
 
 
 def call(name: str, fields: Sequence[str]) -> str:
