@@ -10,7 +10,7 @@ from random import Random
 class Type:
     """A type: `kind`, and for the composed ones the types it is made of."""
 
-    kind: str  # bool int enum opaque ordered role tuple record option set map
+    kind: str  # bool int enum opaque ordered role tuple record option set map list union
     name: str = ""
     parts: tuple[Type, ...] = ()
     members: tuple[str, ...] = ()
@@ -21,7 +21,7 @@ class Type:
                 return "bool"
             case "tuple":
                 return f"({', '.join(map(str, self.parts))})"
-            case "option" | "set":
+            case "option" | "set" | "list":
                 return f"{self.kind} {self.parts[0]}"
             case "map":
                 return f"map {self.parts[0]} to {self.parts[1]}"
@@ -33,8 +33,17 @@ BOOL = Type("bool")
 INT = Type("int", "int")
 
 
+CASES = {"Put": (0, 1), "Get": (2,), "Noop": ()}
+"""The cases of the union, each with the positions of its fields among the union's `parts`."""
+
+
 def option(content: Type) -> Type:
-    return Type("option", parts=(content,))
+    """Return the option of a type, which is itself if it is one: they do not nest directly."""
+    return content if content.kind == "option" else Type("option", parts=(content,))
+
+
+def list_of(element: Type) -> Type:
+    return Type("list", parts=(element,))
 
 
 def set_of(element: Type) -> Type:
@@ -109,6 +118,9 @@ WITH_SHORT_FORMS = 400_000
 """From this seed on there are counters, conditional expressions, comprehensions, `min` and `max`,
 and the other short forms."""
 
+WITH_DATA = 500_000
+"""From this seed on there are lists, unions, maps as values, and types inside each other."""
+
 
 class Declarations:
     """The declarations of one spec; equal seeds draw equal ones."""
@@ -133,6 +145,10 @@ class Declarations:
     def name(self, stem: str) -> str:
         self.count += 1
         return f"{stem}{self.count}"
+
+    def sources(self, place: Place) -> list[tuple[str, Type]]:
+        """Return the sets and lists that can be read."""
+        return [x for x in place.readable if x[1].kind in ("set", "list")]
 
     def element(self, place: Place, name: str, type_: Type) -> tuple[str, Place]:
         """Return a name or pattern for an element of a set, and the place in which it is bound."""
@@ -160,6 +176,9 @@ class Declarations:
         self.integers = [INT] * 3 if self.seed >= WITH_INTEGERS else []
         self.scalars = self.simple + self.integers  # quantifiers range over the simple ones only
         self.record = Type("record", "Pair", (r.choice(self.scalars), r.choice(self.scalars)))
+        self.nested: list[Type] = []
+        if self.seed >= WITH_DATA:
+            self._declare_data()
         self.quorum_role = r.choice(self.role_names)
         threshold = r.choice(
             ("2 * size > total", "size >= total", "size >= total - f", "size >= 1", "size > f")
@@ -184,9 +203,12 @@ class Declarations:
         ]
         self.outputs = [(self.name("Out"), self._fields())] if self.chance(0.6) else []
         self.asks = [
-            (self.name("ask"), r.choice([BOOL, self.enum])) for _ in range(r.choice((0, 1)))
+            (self.name("ask"), r.choice([BOOL, self.enum, *self._choices()]))
+            for _ in range(r.choice((0, 1)))
         ]
         self.ghosts = [self._variable("ghost", BOOL)] if self.chance(0.3) else []
+        if self.nested and self.chance(0.3):
+            self.ghosts.append(self._variable("ghost"))
         for message in self.messages:
             for _ in range(r.choice((1, 1, 2))):
                 route = (r.choice(self.role_names), r.choice(self.role_names))
@@ -197,8 +219,40 @@ class Declarations:
         self.asked: set[str] = set()  # in the present handler
         self.channels: set[tuple[str, str, str]] = set()
 
+    def _declare_data(self) -> None:
+        """Draw a few nested types. All of them have a constant."""
+        r = self.random
+        plain, stored = [*self.scalars, self.record], [BOOL, self.enum, self.ordered, INT]
+        keys = [*self.simple[1:], INT]
+
+        def around(inner: Type) -> Type:
+            value = r.choice((INT, INT, BOOL, option(inner), set_of(inner), list_of(inner)))
+            table = Type("map", parts=(r.choice(keys), value))
+            return r.choice((list_of(inner), list_of(inner), option(inner), set_of(inner), table))
+
+        fields = [r.choice(plain) for _ in range(3)]
+        if self.chance(0.3):
+            fields[1] = around(r.choice(plain))
+        self.union = Type("union", "Op", tuple(fields))
+        inner = around(r.choice([*plain, self.union]))
+        self.box = Type("record", "Box", (inner, r.choice([*stored, self.union])))
+        outer = around(r.choice((self.union, self.box, around(r.choice(plain)))))
+        self.nested = r.sample([self.union, self.box, inner, outer, list_of(r.choice(plain))], 3)
+        if self.box in self.nested and inner not in self.nested:
+            self.nested.append(inner)
+
+    def _choices(self) -> list[Type]:
+        """Return the nested types that can be keys, answers and fields of timers."""
+
+        def fits(type_: Type) -> bool:
+            return type_.kind not in ("list", "set", "map") and all(map(fits, type_.parts))
+
+        return [type_ for type_ in self.nested if fits(type_) and self._anywhere(type_)]
+
     def _flat(self) -> Type:
         r = self.random
+        if self.nested and self.chance(0.45):
+            return r.choice(self.nested)
         if self.chance(0.8):
             return r.choice(self.scalars)
         if self.chance(0.5):
@@ -250,12 +304,22 @@ class Declarations:
                 kind = r.choice(("volatile", "durable"))
                 role.variables.append(Variable(self.name("things"), set_of(type_), kind))
         if self.chance(0.4):
-            types = tuple(r.choice([self.opaque, self.enum]) for _ in range(r.choice((0, 1))))
+            types = tuple(
+                r.choice([self.opaque, self.enum, *self._choices()])
+                for _ in range(r.choice((0, 1)))
+            )
             role.timers.append((self.name("timer"), types))
         return role
 
     def _variable(self, kind: str, type_: Type | None = None) -> Variable:
         r = self.random
+        if type_ is None and self.nested and self.chance(0.6):
+            type_ = r.choice(self.nested)
+            if kind == "const" and (type_.kind == "map" or not self._anywhere(type_)):
+                type_ = BOOL
+            elif kind != "const" and type_.kind != "map" and self.chance(0.2):
+                key = r.choice([*self.scalars[1:], *self._choices()])
+                type_ = Type("map", parts=(key, type_))
         if type_ is None:
             inner = self._flat()
             stored = [BOOL, self.enum, self.ordered, *self.integers]

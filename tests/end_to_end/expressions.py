@@ -34,14 +34,18 @@ class Expressions(Declarations):
                 return "zero"
             case "option":
                 return "none"
-            case "set":
+            case "set" | "map":
                 return "{}"
+            case "list":
+                return "[]"
+            case "union":
+                return "Noop"
             case "tuple":
                 parts = [self.constant(part) for part in type_.parts]
                 return None if None in parts else f"({', '.join(map(str, parts))})"
             case "record":
                 parts = [self.constant(part) for part in type_.parts]
-                return None if None in parts else f"Pair({', '.join(map(str, parts))})"
+                return None if None in parts else f"{type_.name}({', '.join(map(str, parts))})"
             case _:
                 return None
 
@@ -85,7 +89,7 @@ class Expressions(Declarations):
         known = [text for text, other in place.readable if other == type_]
         other = self.expression(type_, place, depth - 1)
         if type_.kind == "set" and self.chance(0.7):
-            sets = [x for x in place.readable if x[1].kind == "set"]
+            sets = self.sources(place)
             text, of = r.choice(
                 [*sets, *((str(t), set_of(t)) for t in (self.enum, self.roles[0].type))]
             )
@@ -179,7 +183,7 @@ class Expressions(Declarations):
             case "tuple":
                 return f"({inner})"
             case _:
-                return f"Pair({inner})"
+                return f"{type_.name}({inner})"
 
     def condition(self, place: Place, depth: int) -> str | None:
         """Return a formula or condition."""
@@ -286,6 +290,8 @@ class Expressions(Declarations):
                     inner = self.condition(place.plus((name, INT)), depth - 1)
                     return f"({kind} {name}: int: {name} in {r.choice(numbers)} {link} {inner})"
                 type_ = r.choice(self.simple[1:] if self.chance(0.9) else self.simple)
+                if self.nested and self.chance(0.4):
+                    return self._over_values(kind, place, depth)
                 name = self.name("x")
                 inner = self.condition(self.quantify(place, name, type_), depth - 1)
                 return None if inner is None else f"({kind} {name}: {type_}: {inner})"
@@ -304,6 +310,22 @@ class Expressions(Declarations):
             case "sent":
                 return self._history(place)
         raise AssertionError(kind)
+
+    def _over_values(self, kind: str, place: Place, depth: int) -> str | None:
+        """Return a quantifier over a nested type, guarded by what the value is in or equal to."""
+        type_, name = self.random.choice(self.nested), self.name("x")
+        guards = [f"{name} = {text}" for text, known in place.readable if known == type_]
+        guards += [f"{name} in {text}" for text, t in self.sources(place) if t.parts[0] == type_]
+        for message in self.messages:
+            for index, (_, known) in enumerate(message.fields):
+                if known == type_ and self.sent_by.get(message.name):
+                    arguments = (name if i == index else "_" for i in range(len(message.fields)))
+                    guards.append(f"sent {message.name}({', '.join(arguments)})")
+        inner = self.condition(place.plus((name, type_)), depth - 1)
+        if not guards or inner is None:
+            return None
+        link = "and" if kind == "exists" else "implies"
+        return f"({kind} {name}: {type_}: {self.random.choice(guards)} {link} {inner})"
 
     def _includes(self, place: Place, depth: int) -> str | None:
         """Return whether a set, or one that is made here, has a quorum in it."""

@@ -11,7 +11,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 
+from tests.end_to_end.data import Data
 from tests.end_to_end.declarations import (
     INT,
     WITH_PATTERNS,
@@ -23,10 +25,9 @@ from tests.end_to_end.declarations import (
     option,
     set_of,
 )
-from tests.end_to_end.expressions import Expressions
 
 
-class Generator(Expressions):
+class Generator(Data):
     """Writes one spec; equal seeds write equal specs."""
 
     # --- statements --------------------------------------------------------------------------
@@ -57,7 +58,7 @@ class Generator(Expressions):
                 condition = self.condition(place, 1)
                 return None if condition is None else (f"{indent}require {condition}", place)
             case "pick":
-                sets = [x for x in place.readable if x[1].kind == "set"]
+                sets = self.sources(place)
                 if not sets:
                     return None
                 text, type_ = r.choice(sets)
@@ -88,7 +89,8 @@ class Generator(Expressions):
             case _:
                 type_ = self._flat() if self.chance(0.5) else option(self._flat())
                 value = self.expression(type_, place, 1)
-                if value is None or "zero" in value or "none" in value:
+                untyped = ("zero", "none", *(("[]", "{}") if self.nested else ()))
+                if value is None or any(word in value for word in untyped):
                     return None  # a `let` gives these no type
                 name = self.name("l")
                 return f"{indent}let {name} = {value}", place.plus((name, type_))
@@ -106,6 +108,10 @@ class Generator(Expressions):
             kinds += ["assert"]
         kinds += ["perform"] * 2 * len(self.procedures)
         kind = r.choice(kinds)
+        if self.nested and self.chance(0.3):
+            block = partial(self.block, role, sender=sender, depth=0, first=False, indent="")
+            lines = self.data_statement(role, place, block if depth > 0 else None)
+            return [indent + line for line in lines]
         if self.short and self.chance(0.25):
             return [indent + line for line in self._short_statement(role, place)]
         match kind:
@@ -152,7 +158,7 @@ class Generator(Expressions):
         r = self.random
         variable = r.choice([*role.variables, *self.ghosts])
         name, type_ = variable.name, variable.type
-        sets = [x for x in place.readable if x[1].kind == "set"]
+        sets = self.sources(place)
         if variable.kind == "const":
             return []
         if type_.kind == "map":
@@ -174,14 +180,18 @@ class Generator(Expressions):
             source = f"({self.expression(type_, inner, 1)} for {each} in {text})"
             if self.chance(0.5):
                 return [f"{name} := {kind}({source}, default={self.constant(type_)})"]
-            return [f"if {text} != {{}}: {name} := {kind}{source}"]
-        if type_ == of:
+            return [f"if {text} != {self.constant(of)}: {name} := {kind}{source}"]
+        if type_ == of and of.kind == "set":
             key = self.expression(INT, inner, 1)
             return [f"if {text} != {{}}: {name} -= {kind}({text}, key=lambda {each}: {key})"]
         return []
 
     def matching(self, place: Place) -> tuple[str, Place] | None:
         """Return a condition that matches an option, and the place in which its names are bound."""
+        union = self.some(place, "union") if self.nested and self.chance(0.5) else None
+        if union is not None:
+            pattern, inner = self.case(place)
+            return f"{union[0]} is {pattern}", inner
         options = [x for x in place.readable if x[1].kind == "option"]
         if not options:
             return None
@@ -226,7 +236,7 @@ class Generator(Expressions):
 
     def _for(self, role: Role, place: Place, sender: str | None, indent: str) -> list[str]:
         r = self.random
-        sets = [x for x in place.readable if x[1].kind == "set"]
+        sets = self.sources(place)
         if not sets:
             return []
         text, type_ = r.choice(sets)
@@ -394,6 +404,8 @@ class Generator(Expressions):
             for index, (_, type_) in enumerate(fields):
                 if type_ == self.enum:
                     place, names[index] = place.without({names[index]}), self.enum.members[0]
+                elif type_.kind == "union":
+                    names[index], place = self.case(place.without({names[index]}))
         head = f"{indent}on {event}" + (f"({', '.join(names)})" if names else "")
         if sender_role is not None:
             sender = self.name("s")
@@ -493,9 +505,13 @@ class Generator(Expressions):
             return text
         inner = variable.type
         needed = inner.parts[1] if inner.kind == "map" else inner
-        if needed.kind in ("enum", "tuple", "record") or self.chance(0.3):
+        if inner.kind == "map" and inner in self.nested:
+            return text  # used as a whole
+        if needed.kind in ("enum", "tuple", "record", "union") or self.chance(0.3):
             value = self.constant(needed)
             assert value is not None
+            if self.nested and inner.kind == "map" and inner.parts[0] == INT:
+                value = value.replace("true", "false")  # no relation holds of all integers
             text += f" = {value}"
         return text
 
@@ -535,6 +551,10 @@ class Generator(Expressions):
             "parameter f: 2 * f < total " + self.quorum_role,
             *(f"quorum {name} of {type_}: {limit}" for type_, name, limit in self.quorums),
         ]
+        if self.nested:
+            key, value, item = self.union.parts
+            lines.append(f"union Op: Put(key: {key}, value: {value}), Get(item: {item}), Noop")
+            lines.append(f"record Box(first: {self.box.parts[0]}, second: {self.box.parts[1]})")
         if self.quorum != "size >= 1":
             lines.append(
                 f"fact meet: forall p, q: Many: exists n: {self.quorum_role}: n in p and n in q"
