@@ -15,7 +15,7 @@ variable by variable, an equality with the bound variable replaces the loop over
 a conjunct that is false ends the round, and the results of a quantified formula are kept by
 the values of its free variables.
 
-Integers have no finite carrier. `symbolic` adds them.
+Integers, lists and maps have no finite carrier. `symbolic` adds them.
 """
 
 from __future__ import annotations
@@ -39,8 +39,10 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
     Sort,
@@ -63,7 +65,7 @@ Formula: TypeAlias = Callable[[], Literal]
 Expression: TypeAlias = Callable[[], "Place | Choice"]
 _Cell = TypeVar("_Cell")
 
-_NO_INTEGERS = "integers are grounded by `symbolic.SymbolicGrounder`"
+_NO_INTEGERS = "integers, lists and maps are grounded by `symbolic.SymbolicGrounder`"
 
 
 def conjuncts(term: Term, positive: bool = True) -> list[Term]:
@@ -236,7 +238,7 @@ class Expander:
                 return lambda: -refuted()
             case Element():
                 raise TypeError(f"not a formula: {term}")
-            case Number() | Arithmetic() | AtMost() | Sum():
+            case Number() | Arithmetic() | AtMost() | Sum() | Operation() | Join():
                 raise TypeError(_NO_INTEGERS)
         assert_never(term)
 
@@ -361,7 +363,7 @@ class Expander:
                 Var() | Truth() | Equal() | Not() | And() | Or() | Implies() | Iff() | Quantified()
             ):
                 raise TypeError(f"not a term of sort {term.sort}: {term}")
-            case Number() | Arithmetic() | AtMost() | Sum():
+            case Number() | Arithmetic() | AtMost() | Sum() | Operation() | Join():
                 raise TypeError(_NO_INTEGERS)
             case _:
                 assert_never(term)

@@ -9,10 +9,13 @@ from itertools import combinations, product
 from math import inf, prod
 from typing import Self, assert_never
 
+from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Structure, Value
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,
+    ListSort,
+    MapSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -23,7 +26,6 @@ from accordant.model.system import Model
 from accordant.model.tags import paddings
 from accordant.model.term import (
     BOOL,
-    INT,
     Apply,
     Sort,
     Symbol,
@@ -66,7 +68,7 @@ class Grounder(Expander):
     """
 
     def __init__(self, model: Model, scope: Scope, circuit: Circuit | None = None) -> None:
-        self.scope = scope
+        self.scope, self.computed = scope, computed_sorts(model)
         self.carriers = carriers(model, scope)
         sizes = {sort: len(carrier) for sort, carrier in self.carriers.items()}
         super().__init__(model, sizes, circuit or Circuit())
@@ -74,6 +76,10 @@ class Grounder(Expander):
         self._fix_rigid_symbols()
 
     # --- tables -------------------------------------------------------------------------
+
+    def is_computed(self, symbol: Symbol) -> bool:
+        """Whether a symbol has no finite table, since it involves integers, lists or maps."""
+        return not self.computed.isdisjoint((*symbol.arguments, symbol.result))
 
     def rows(self, sorts: Sequence[Sort]) -> Iterator[PlaceRow]:
         """Yield all rows over `sorts`."""
@@ -219,6 +225,8 @@ class Grounder(Expander):
                     first.insert(0, declaration.the)
                 case OpaqueSort() | EnumSort() | QuorumSort() | SetSort() | IntegerSort():
                     pass
+                case ListSort() | MapSort():
+                    pass
                 case _:
                     assert_never(declaration)
             self.functions.update((constant, {(): 0}) for constant in filter(None, first))
@@ -239,7 +247,7 @@ class Grounder(Expander):
                     }
         fixed, owners = {*self.relations, *self.functions}, self.model.owners.values()
         for symbol in self.model.symbols:
-            if symbol.mutable or symbol in fixed or INT in (*symbol.arguments, symbol.result):
+            if symbol.mutable or symbol in fixed or self.is_computed(symbol):
                 continue
             if symbol.result == BOOL:
                 self.relations[symbol] = self.new_relation(symbol)

@@ -11,6 +11,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from functools import cached_property
+from math import inf
 from typing import Any, Final, TypeAlias
 
 import z3
@@ -23,6 +25,9 @@ Node: TypeAlias = int
 
 _OPERATIONS: Final = {"+": z3.Z3_mk_add, "-": z3.Z3_mk_sub, "*": z3.Z3_mk_mul}
 _DIVISIONS: Final = {"//": z3.Z3_mk_div, "%": z3.Z3_mk_mod}
+
+_SMALL: Final = 1 << 64
+"""Ranges are kept only for integers that are near enough to be listed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +42,10 @@ class Assignment:
 
 
 class IntegerCircuit(Circuit):
-    """A growing circuit and its solver. `assignment` is the last solution found."""
+    """A growing circuit and its solver. `assignment` is the last solution found.
+
+    `limits`: the greatest sizes that solutions are restricted to, by what has such a size.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -49,6 +57,9 @@ class IntegerCircuit(Circuit):
         self._terms: list[Any] = []  # by node
         self._made: dict[tuple[object, ...], int] = {}  # nodes and comparisons, by their parts
         self._numbers: dict[Node, int] = {}
+        self._ranges: dict[Node, tuple[float, float]] = {}
+        self._far: Node | None = None
+        self.limits: dict[str, int] = {}
         self._assumed: dict[Literal, Any] = {}
         self._formulas[TRUE_LITERAL] = self._keep(z3.Z3_mk_true(self._context))
 
@@ -73,6 +84,32 @@ class IntegerCircuit(Circuit):
         self._terms.append(self._constant(f"i{len(self._terms)}", self._int))
         return len(self._terms) - 1
 
+    @cached_property
+    def far(self) -> Node:
+        """An integer that is greater than all others: the key of a map that has no entry."""
+        self._far = self.unknown()
+        return self._far
+
+    def range_of(self, node: Node) -> tuple[float, float]:
+        """Return a lower and an upper bound, possibly infinite, that hold in every solution."""
+        if node in self._numbers:
+            return self._numbers[node], self._numbers[node]
+        return self._ranges.get(node, (-inf, inf))
+
+    def narrow(self, node: Node, low: float, high: float) -> Node:
+        """Note that a node is within bounds in every solution, and return it."""
+        if low > -inf or high < inf:
+            least, greatest = self.range_of(node)
+            self._ranges[node] = max(low, least), min(high, greatest)
+        return node
+
+    def total(self, nodes: Iterable[Node]) -> Node:
+        """Return the sum of some nodes."""
+        found = self.number(0)
+        for node in nodes:
+            found = self.operation("+", found, node)
+        return found
+
     def number(self, value: int) -> Node:
         """Return the node of a constant."""
         node = self._node((value,), z3.Z3_mk_numeral, str(value), self._int.ast)
@@ -87,10 +124,16 @@ class IntegerCircuit(Circuit):
             return left
         if operator == "+" and self._numbers.get(left) == 0:
             return right
+        if self._far in (left, right):
+            return self.far
         key, sides = (operator, left, right), [self._terms[left], self._terms[right]]
         if operator in _DIVISIONS:
             return self._node(key, _DIVISIONS[operator], *sides)
-        return self._node(key, _OPERATIONS[operator], *_array(sides))
+        node = self._node(key, _OPERATIONS[operator], *_array(sides))
+        (a, b), (c, d) = self.range_of(left), self.range_of(right)
+        if operator == "*" or not all(abs(end) < _SMALL for end in (a, b, c, d)):
+            return node
+        return self.narrow(node, a + c, b + d) if operator == "+" else self.narrow(node, a - d, b - c)
 
     def select(self, condition: Literal, then: Node, otherwise: Node) -> Node:
         """Return `then` where `condition` is true, else `otherwise`."""
@@ -99,19 +142,25 @@ class IntegerCircuit(Circuit):
         if condition == FALSE_LITERAL:
             return otherwise
         parts = (self._formula(condition), self._terms[then], self._terms[otherwise])
-        return self._node((condition, then, otherwise), z3.Z3_mk_ite, *parts)
+        node = self._node((condition, then, otherwise), z3.Z3_mk_ite, *parts)
+        (a, b), (c, d) = self.range_of(then), self.range_of(otherwise)
+        return self.narrow(node, min(a, c), max(b, d))
 
     def at_most(self, left: Node, right: Node) -> Literal:
         """Return the literal of `left <= right`."""
-        if left in self._numbers and right in self._numbers:
-            return TRUE_LITERAL if self._numbers[left] <= self._numbers[right] else FALSE_LITERAL
-        return TRUE_LITERAL if left == right else self._comparison(z3.Z3_mk_le, left, right)
+        (a, b), (c, d) = self.range_of(left), self.range_of(right)
+        if right in (left, self._far) or b <= c:
+            return TRUE_LITERAL
+        if left == self._far or d < a:
+            return FALSE_LITERAL
+        return self._comparison(z3.Z3_mk_le, left, right)
 
     def equal(self, left: Node, right: Node) -> Literal:
         """Return the literal of `left = right`."""
         if left == right:
             return TRUE_LITERAL
-        if left in self._numbers and right in self._numbers:
+        (a, b), (c, d) = self.range_of(left), self.range_of(right)
+        if b < c or d < a or self._far in (left, right):
             return FALSE_LITERAL
         return self._comparison(z3.Z3_mk_eq, min(left, right), max(left, right))
 
@@ -150,6 +199,12 @@ class IntegerCircuit(Circuit):
         for clause in clauses:
             formula = self._formula(self.disjunction(clause))
             z3.Z3_solver_assert(self._context, self._solver.solver, formula)
+
+    def limit(self, what: str, size: int, literal: Literal) -> None:
+        """Require what keeps the grounding finite, though the model does not require it."""
+        if literal != TRUE_LITERAL:
+            self.limits[what] = size
+            self.require([[literal]])
 
     def solve(self, assumptions: Sequence[Literal], deadline: Deadline) -> bool:
         """Return whether there is a solution in which `assumptions` hold. Raises `OutOfTime`."""

@@ -5,21 +5,26 @@ an integer argument has no finite table, so its cells are computed when they are
 finitely many of them differ from the default, and `keys` lists terms for their integer arguments.
 A variable over the integers is guarded (see `finite.integers`), so it need only take these keys
 and the terms that it is equated with. Sums are therefore exact here, unlike in a proof.
+
+Lists and maps are treated alike: see `symbolic_collections`, and `symbolic_domains` for the values
+of variables.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import cache, partial
+from functools import cache, partial, reduce
 from itertools import combinations, product
-from typing import Self, TypeAlias, TypeVar
+from typing import Any, Self, TypeVar
 
 from accordant.deadline import Deadline
-from accordant.finite.integers import OTHER, canonical, sources
+from accordant.finite.bounds import contributes
+from accordant.finite.integers import OTHER, canonical
+from accordant.finite.ranges import with_ranges
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure
 from accordant.model.forms import uniqueness
-from accordant.model.substitute import bound_variables
+from accordant.model.sorts import ListSort
 from accordant.model.system import Model, Update
 from accordant.model.tags import padding_invariants
 from accordant.model.term import (
@@ -29,7 +34,9 @@ from accordant.model.term import (
     Arithmetic,
     AtMost,
     Ite,
+    Join,
     Number,
+    Operation,
     Sort,
     Sum,
     Symbol,
@@ -38,7 +45,6 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.modelcheck.bmc.expander import (
-    Choice,
     Expression,
     Formula,
     Place,
@@ -48,10 +54,11 @@ from accordant.modelcheck.bmc.expander import (
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
 from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
+from accordant.modelcheck.bmc.symbolic_collections import Cell as Cell
+from accordant.modelcheck.bmc.symbolic_collections import SymbolicCollections
+from accordant.modelcheck.bmc.symbolic_collections import plain as plain
+from accordant.modelcheck.bmc.symbolic_domains import Domains, changes
 from accordant.modelcheck.scope import Scope
-
-Cell: TypeAlias = "Place | Choice"
-"""By its sort: the literal of a formula, the node of an integer, or a place or choice of places."""
 
 _Cell = TypeVar("_Cell")
 
@@ -65,12 +72,6 @@ class _Computed(dict[PlaceRow, _Cell]):
     def __missing__(self, row: PlaceRow) -> _Cell:
         cell = self[row] = self._compute(row)
         return cell
-
-
-def plain(cell: Cell) -> int:
-    """Return a cell that is known to be a literal or a node."""
-    assert isinstance(cell, int)
-    return cell
 
 
 class SymbolicGrounder(Grounder):
@@ -90,8 +91,9 @@ class SymbolicGrounder(Grounder):
         self._stored: dict[Symbol, dict[PlaceRow, Cell]] = {}  # free cells that involve integers
         self._defaults: dict[Symbol, dict[PlaceRow, Cell]] = {}  # of rigid keyed functions
         self._arbitrary = False
+        self.collections = SymbolicCollections(self)
         given = dict(scope.parameters)
-        rigid = [s for s in model.symbols if not s.mutable and _has_integers(s)]
+        rigid = [s for s in model.symbols if not s.mutable and self.is_computed(s)]
         for symbol in rigid:
             if symbol.kind == "parameter" and symbol.declared in given:
                 self._stored[symbol] = {(): self.circuit.number(given[symbol.declared])}
@@ -100,6 +102,10 @@ class SymbolicGrounder(Grounder):
                 self._add_free(symbol, partial(self._rigid_default, symbol))
         self.circuit.require(self.rigid_constraints)
         self.circuit.require([self.closed(axiom.formula)] for axiom in model.axioms)
+
+    def check_time(self) -> None:
+        """Raise `OutOfTime` after the deadline."""
+        self._deadline().check()
 
     # --- states -------------------------------------------------------------------------------
 
@@ -130,7 +136,7 @@ class SymbolicGrounder(Grounder):
         state, initial = self.alike(), self.initial()
         state._arbitrary = True
         mutable = [symbol for symbol in self.model.symbols if symbol.mutable]
-        finite = [symbol for symbol in mutable if not _has_integers(symbol)]
+        finite = [symbol for symbol in mutable if not self.is_computed(symbol)]
         for symbol in mutable:
             if symbol in finite:
                 state.add(symbol)
@@ -141,20 +147,23 @@ class SymbolicGrounder(Grounder):
             uniqueness(symbol) for symbol in mutable if symbol.unique and symbol not in finite
         ]
         paddings = (invariant.formula for invariant in padding_invariants(self.model))
-        shapes += [formula for formula in paddings if any(map(_has_integers, symbols_of(formula)))]
+        shapes += [formula for formula in paddings if any(map(self.is_computed, symbols_of(formula)))]
         self.circuit.require([state.closed(formula)] for formula in shapes)
         return state
 
     def _new_cell(
         self, symbol: Symbol, cases: Sequence[tuple[Literal, Update]], row: PlaceRow
     ) -> Cell:
-        self._deadline().check()
+        self.check_time()
         known = symbol in self.relations or symbol in self.functions
         cell = self.cell(symbol, row) if known else None
         for taken, update in cases:
             for formal, place in zip(update.formals, row, strict=True):
                 self.bind(formal, place)
             new = self.value(update.value)
+            if known and symbol.result in self.collections.sorts:
+                new, fits = self.collections.shortened(symbol.result, new)
+                self.circuit.limit("lists", self.collections.longest, self.circuit.disjunction((-taken, fits)))
             cell = new if cell is None else self.choose(symbol.result, taken, new, cell)
         assert cell is not None
         return cell
@@ -163,9 +172,10 @@ class SymbolicGrounder(Grounder):
         self, symbol: Symbol, cases: Sequence[tuple[Literal, Update]], column: int
     ) -> list[Node]:
         found = list(self.keys[symbol](column)) if symbol in self.keys else []
+        initial = next((u.value for u in self.model.initial if u.symbol == symbol), None)
         for _, update in cases:
-            loose = bound_variables(update.value).union(update.formals)
-            found += self._candidates(update.formals[column], [update.value], loose, frozenset())()
+            domains = Domains(self, [update.value], [changes(update, initial)], update.formals)
+            found += domains.of(update.formals[column])()
         return list(dict.fromkeys(found))
 
     # --- cells --------------------------------------------------------------------------------
@@ -185,12 +195,29 @@ class SymbolicGrounder(Grounder):
         """Return the value of a term of any sort for the bound variables."""
         return self.formula(term)() if term.sort == BOOL else self.expression(term)()
 
+    def blank(self, sort: Sort) -> Cell:
+        """Return false, 0, the empty value, or the first element."""
+        return FALSE_LITERAL if sort == BOOL else self.circuit.number(0) if sort == INT else 0
+
+    def constant(self, sort: Sort, value: Value) -> Cell:
+        """Return the cell of a concrete value."""
+        if sort == BOOL:
+            return TRUE_LITERAL if value else FALSE_LITERAL
+        if sort == INT:
+            assert isinstance(value, int)
+            return self.circuit.number(value)
+        if sort in self.computed:
+            return self.collections.constant(sort, value)
+        return self.carriers[sort].index(value)
+
     def new_cell(self, sort: Sort) -> Cell:
         """Return a free value of a sort."""
         if sort == BOOL:
             return self.circuit.variable()
         if sort == INT:
             return self.circuit.unknown()
+        if sort in self.computed:
+            return self.collections.new(sort)
         if len(self.places(sort)) == 1:
             return 0
         choice = tuple((place, self.circuit.variable()) for place in self.places(sort))
@@ -203,8 +230,10 @@ class SymbolicGrounder(Grounder):
             return self.circuit.choice(condition, plain(then), plain(otherwise))
         if sort == INT:
             return self.circuit.select(condition, plain(then), plain(otherwise))
-        if then == otherwise:
-            return then
+        if sort in self.computed:
+            return self.collections.choose(sort, condition, then, otherwise)
+        if then == otherwise or abs(condition) == TRUE_LITERAL:
+            return otherwise if condition == FALSE_LITERAL else then
         return self._merge([(then, (condition,)), (otherwise, (-condition,))])
 
     def same(self, sort: Sort, one: Cell, other: Cell) -> Literal:
@@ -213,6 +242,8 @@ class SymbolicGrounder(Grounder):
             return self.circuit.equivalence(plain(one), plain(other))
         if sort == INT:
             return self.circuit.equal(plain(one), plain(other))
+        if sort in self.computed:
+            return self.collections.same(sort, one, other)
         return self.circuit.disjunction(
             [self.circuit.conjunction(why) for (a, b), why in cases_of((one, other)) if a == b]
         )
@@ -226,12 +257,13 @@ class SymbolicGrounder(Grounder):
     def _add_free(self, symbol: Symbol, default: Callable[[PlaceRow], Cell]) -> None:
         """Give a symbol free values at a few distinct unknown keys, and the default elsewhere."""
         circuit = self.circuit
-        columns = [i for i, sort in enumerate(symbol.arguments) if sort == INT]
+        columns = [i for i, sort in enumerate(symbol.arguments) if sort in self.computed]
+        sorts = [symbol.arguments[column] for column in columns]
         count = 1 + max((size for _, size in self.scope.sizes), default=2) if columns else 1
-        keys = [tuple(circuit.unknown() for _ in columns) for _ in range(count)]
+        keys = [tuple(plain(self.new_cell(sort)) for sort in sorts) for _ in range(count)]
 
         def matches(one: Iterable[Node], other: Iterable[Node]) -> Literal:
-            return circuit.conjunction(map(circuit.equal, one, other))
+            return circuit.conjunction(map(self.same, sorts, one, other))
 
         def at(row: PlaceRow, key: Sequence[Node]) -> PlaceRow:
             put = dict(zip(columns, key, strict=True))
@@ -249,22 +281,21 @@ class SymbolicGrounder(Grounder):
         circuit.require([-matches(one, other)] for one, other in combinations(keys, 2))
         stored = self._stored[symbol] = {}
         for row, key in product(self._finite_rows(symbol), keys):
-            self._deadline().check()
+            self.check_time()
             stored[at(row, key)] = self.new_cell(symbol.result)
         if columns and not symbol.mutable and symbol.result != BOOL:
             rows = self._finite_rows(symbol)
             self._defaults[symbol] = {row: self.new_cell(symbol.result) for row in rows}
-        self.unknowns += [node for key in keys for node in key]
-        if symbol.result == INT:
-            self.unknowns += map(
-                plain, (*stored.values(), *self._defaults.get(symbol, {}).values())
-            )
+        inside = self.collections.unknowns
+        self.unknowns += [n for key in keys for some in map(inside, sorts, key) for n in some]
+        for cell in (*stored.values(), *self._defaults.get(symbol, {}).values()):
+            self.unknowns += inside(symbol.result, cell)
         self.set_table(symbol, compute)
         self.keys[symbol] = lambda column: [key[columns.index(column)] for key in keys]
 
     def _finite_rows(self, symbol: Symbol) -> Iterator[PlaceRow]:
-        """Yield the rows of a symbol with 0 in the integer columns."""
-        return product(*((0,) if sort == INT else self.places(sort) for sort in symbol.arguments))
+        """Yield the rows of a symbol with 0 in the computed columns."""
+        return product(*((0,) if sort in self.computed else self.places(sort) for sort in symbol.arguments))
 
     def _rigid_default(self, symbol: Symbol, row: PlaceRow) -> Cell:
         if symbol.result == BOOL:
@@ -281,6 +312,8 @@ class SymbolicGrounder(Grounder):
             return cell in assignment.true
         if sort == INT:
             return assignment[plain(cell)]
+        if sort in self.computed:
+            return self.collections.element(sort, cell)
         if not isinstance(cell, int):
             cell = next(place for place, literal in cell if literal in assignment.true)
         return self.carriers[sort][cell]
@@ -289,7 +322,7 @@ class SymbolicGrounder(Grounder):
         """Return the circuit's last solution: this state if it is arbitrary, else the initial."""
         relations: dict[Symbol, frozenset[Row]] = {}
         functions: dict[Symbol, Mapping[Row, Value]] = {}
-        carriers = {sort: members for sort, members in self.carriers.items() if sort != BOOL}
+        carriers = with_ranges(self.model, {s: c for s, c in self.carriers.items() if s != BOOL})
 
         def read(symbol: Symbol, table: Mapping[Row, Value]) -> None:
             values = dict(self._entries(symbol, self.free_cells(symbol), False))
@@ -313,6 +346,8 @@ class SymbolicGrounder(Grounder):
         def column(sort: Sort, place: Place) -> Value:
             if sort == INT:
                 return OTHER if defaults else self.circuit.assignment[place]
+            if sort in self.computed:
+                return self.element(sort, place)
             return self.carriers[sort][place]
 
         for row, cell in cells.items():
@@ -321,28 +356,34 @@ class SymbolicGrounder(Grounder):
     # --- terms --------------------------------------------------------------------------------
 
     def _formula(self, term: Term) -> Formula:
+        if isinstance(term, Operation):
+            return self._computed(term)
         if not isinstance(term, AtMost):
             return super()._formula(term)
-        left, right = self._integer(term.left), self._integer(term.right)
+        left, right = self._computed(term.left), self._computed(term.right)
         return lambda: self.circuit.at_most(left(), right())
 
     def _equality(self, left: Term, right: Term) -> Formula:
-        if left.sort != INT:
+        if left.sort not in self.computed:
             return super()._equality(left, right)
-        one, other = self._integer(left), self._integer(right)
-        return lambda: self.circuit.equal(one(), other())
+        one, other = self._computed(left), self._computed(right)
+        same = self.circuit.equal if left.sort == INT else partial(self.same, left.sort)
+        return lambda: same(one(), other())
 
     def expression(self, term: Term) -> Expression:
         """Compile a term of any sort. The closure of an integer returns a node."""
-        return self._integer(term) if term.sort == INT else super().expression(term)
+        if term.sort in self.computed or (isinstance(term, Operation) and term.sort != BOOL):
+            return self._computed(term)
+        return super().expression(term)
 
-    def _integer(self, term: Term) -> Callable[[], Node]:
+    def _computed(self, term: Term) -> Callable[[], Any]:
+        """Compile an operation, or a term of a computed sort. The closure returns a cell."""
         found = self._compiled.get(term)
         if found is None:
-            found = self._compiled[term] = self._compile_integer(term)
+            found = self._compiled[term] = self._compile(term)
         return found
 
-    def _compile_integer(self, term: Term) -> Callable[[], Node]:
+    def _compile(self, term: Term) -> Callable[[], Any]:
         circuit = self.circuit
         match term:
             case Var():
@@ -350,98 +391,71 @@ class SymbolicGrounder(Grounder):
             case Number(value=value):
                 return partial(circuit.number, value)
             case Arithmetic(operator=operator):
-                left, right = self._integer(term.left), self._integer(term.right)
+                left, right = self._computed(term.left), self._computed(term.right)
                 return lambda: circuit.operation(operator, left(), right())
             case Ite():
                 test = self.formula(term.condition)
-                then, otherwise = self._integer(term.then), self._integer(term.otherwise)
+                then, otherwise = self._computed(term.then), self._computed(term.otherwise)
 
-                def select() -> Node:
+                def select() -> Cell:
                     if (decided := test()) == FALSE_LITERAL:
-                        return otherwise()
+                        return plain(otherwise())
                     if decided == TRUE_LITERAL:
-                        return then()
-                    return circuit.select(decided, then(), otherwise())
+                        return plain(then())
+                    return self.choose(term.sort, decided, then(), otherwise())
 
                 return select
             case Apply(symbol=symbol):
                 table, parts = self.functions[symbol], [*map(self.expression, term.arguments)]
 
-                def read() -> Node:
+                def read() -> Cell:
                     (last, _), *others = cases_of([part() for part in parts])
-                    node = plain(table[last])
+                    cell = table[last]
                     for row, why in others:
-                        node = circuit.select(circuit.conjunction(why), plain(table[row]), node)
-                    return node
+                        cell = self.choose(term.sort, circuit.conjunction(why), table[row], cell)
+                    return cell
 
                 return read
-            case Sum():
-                return self._remembered(self.free(term), self._sum(term))
+            case Operation(arguments=arguments):
+                cells = [(self.formula if a.sort == BOOL else self.expression)(a) for a in arguments]
+
+                def operate() -> Any:
+                    self.check_time()
+                    return self.collections.operation(term, [cell() for cell in cells])
+
+                return self._remembered(self.free(term), operate)
+            case Sum() | Join():
+                return self._remembered(self.free(term), self._fold(term))
             case _:
-                raise TypeError(f"not an integer: {term}")
+                raise TypeError(f"not an integer, list or map: {term}")
 
-    def _sum(self, term: Sum) -> Callable[[], Node]:
-        """Compile a sum, one variable after another; integers come last."""
-        variable, *others = sorted(term.variables, key=lambda v: v.sort == INT)
-        inner = Sum(tuple(others), term.body) if others else term.body
-        circuit, summand = self.circuit, self._integer(inner)
-        domain = self._domain(variable, [inner])
+    def _fold(self, term: Sum | Join) -> Callable[[], int]:
+        """Compile a sum or join, one variable after another; computed ones come last."""
+        order = sorted(term.variables, key=lambda v: (v.sort in self.computed, v.sort == INT))
+        variable, *others = order
+        inner = type(term)(tuple(others), term.body) if others else term.body
+        circuit, body, sort = self.circuit, self._computed(inner), variable.sort
+        domain = Domains(self, [inner], [contributes(inner)]).of(variable)
 
-        def run() -> Node:
-            places, saved = domain(), self.value_of(variable)
-            total = zero = circuit.number(0)
-            for index, place in enumerate(places):
+        def run() -> int:
+            places, saved, bodies = domain(), self.value_of(variable), []
+            for place in places:
                 self.bind(variable, place)
-                earlier = places[:index] if variable.sort == INT else ()
-                repeated = circuit.disjunction([circuit.equal(place, key) for key in earlier])
-                total = circuit.operation("+", total, circuit.select(repeated, zero, summand()))
+                bodies.append(body())
             self.bind(variable, saved)
-            return total
+            if isinstance(self.collections.sorts.get(term.sort), ListSort):
+                return self.collections.joined(term.sort, [*zip(places, bodies, strict=True)])
+            if isinstance(term, Join):
+                return reduce(partial(self.collections.plus, term.sort), bodies, 0)
+            for index, place in enumerate(places if sort in self.computed else ()):
+                repeated = circuit.disjunction([self.same(sort, place, p) for p in places[:index]])
+                bodies[index] = circuit.select(repeated, circuit.number(0), bodies[index])
+            return circuit.total(bodies)
 
         return run
 
     def _domain(self, variable: Var, terms: Sequence[Term]) -> Callable[[], Sequence[Place]]:
-        if variable.sort != INT:
+        if variable.sort not in self.computed:
             return super()._domain(variable, terms)
-        loose = frozenset[Var]().union(*map(bound_variables, terms))
-        candidates = self._candidates(variable, terms, loose, frozenset())
-        return lambda: candidates() or [self.circuit.number(0)]
-
-    def _candidates(
-        self, variable: Var, terms: Sequence[Term], loose: frozenset[Var], pending: frozenset[Var]
-    ) -> Callable[[], list[Place]]:
-        """Compile the values that matter for a variable in some terms.
-
-        Variables that are `loose` have no value yet. The values of `pending` ones are being
-        collected, so they can't be used for this.
-        """
-        if variable.sort != INT:
-            return lambda: list(self.places(variable.sort))
-        found, pending = sources(variable, terms), pending | {variable}
-        equations = []
-        for term in found.equals:
-            if pending.isdisjoint(self.free(term)):
-                inner = sorted(self.free(term) & loose, key=lambda v: v.name)
-                domains = [self._candidates(v, terms, loose, pending) for v in inner]
-                equations.append((self._integer(term), inner, domains))
-
-        def run() -> list[Node]:
-            self._deadline().check()
-            nodes = [
-                k for s, column in found.columns if s in self.keys for k in self.keys[s](column)
-            ]
-            for compute, inner, domains in equations:
-                saved = [self.value_of(v) for v in inner]
-                for row in product(*(domain() for domain in domains)):
-                    for one, place in zip(inner, row, strict=True):
-                        self.bind(one, place)
-                    nodes.append(compute())
-                for one, place in zip(inner, saved, strict=True):
-                    self.bind(one, place)
-            return list(dict.fromkeys(nodes))
-
-        return run
-
-
-def _has_integers(symbol: Symbol) -> bool:
-    return INT in (*symbol.arguments, symbol.result)
+        candidates = Domains(self, terms, terms).of(variable)
+        return lambda: candidates() or [plain(self.blank(variable.sort))]

@@ -6,11 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 
 from accordant.deadline import Deadline
+from accordant.finite.ranges import Lists, with_ranges
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Structure, Value
 from accordant.model.system import Model
-from accordant.model.term import BOOL, INT, Sort
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
+from accordant.model.term import INT, Sort
+from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic import Cell, SymbolicGrounder
 from accordant.modelcheck.scope import Scope
 
@@ -27,22 +28,21 @@ def initial_states(
     an integer leaves the scope's range where the axioms require that.
     """
     ground = SymbolicGrounder(model, scope, lambda: deadline)
-    ground.carriers.update((sort, tuple(values)) for sort, values in (carriers or {}).items())
+    if carriers is not None:
+        ground.carriers = with_ranges(model, {**ground.carriers, **carriers})
     circuit, random = ground.circuit, Random(0)
 
     def has(sort: Sort, cell: Cell, value: Value) -> Literal:
-        if sort == BOOL:
-            return ground.same(sort, cell, TRUE_LITERAL if value else FALSE_LITERAL)
-        if sort == INT:
-            assert isinstance(value, int)
-            return ground.same(sort, cell, circuit.number(value))
-        return ground.same(sort, cell, ground.carriers[sort].index(value))
+        return ground.same(sort, cell, ground.constant(sort, value))
 
     cells: list[tuple[Sort, Cell]] = [(INT, node) for node in ground.unknowns]
     for symbol in (symbol for symbol in constants(model) if symbol.result != INT):
         cells += [(symbol.result, cell) for cell in ground.free_cells(symbol).values()]
     if carriers is not None:
-        circuit.require([has(INT, n, v) for v in ground.carriers[INT]] for n in ground.unknowns)
+        for node in ground.unknowns:
+            values = ground.carriers[ground.collections.lengths.get(node, INT)]
+            allowed = range(values.longest + 1) if isinstance(values, Lists) else values
+            circuit.require([[has(INT, node, value) for value in allowed]])
     while circuit.solve([], deadline):
         wishes = [has(sort, cell, random.choice(ground.carriers[sort])) for sort, cell in cells]
         circuit.prefer([], random.sample(wishes, len(wishes)), deadline)

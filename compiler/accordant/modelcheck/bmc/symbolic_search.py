@@ -8,7 +8,7 @@ allows, and replayed in the evaluator.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Final
 
@@ -29,6 +29,8 @@ _HEAD_START: Final = 3
 _SIMPLER_SECONDS: Final = 3.0
 """Time for fewer steps, and again for smaller integers, even after the deadline."""
 
+_COUNTED: Final = {"lists": "elements", "maps": "integer or list keys", "ranges": "integers"}
+
 
 class SymbolicSearch:
     """Questions about the executions of up to `steps` steps; they share their unrollings."""
@@ -42,9 +44,15 @@ class SymbolicSearch:
         self._clear: dict[str | None, dict[Scope, int]] = {}  # steps without a violation
 
     def has_initial_state(self, scope: Scope, deadline: Deadline) -> bool:
-        """Return whether the scope has an initial state that satisfies the axioms."""
+        """Return whether the scope has an initial state that satisfies the axioms.
+
+        Raises `OutOfTime` also if there is none within the limits of the grounding.
+        """
         unrolling = self._open(with_free_parameters(self._model, scope), deadline)
-        return unrolling.circuit.solve([], deadline)
+        found = unrolling.circuit.solve([], deadline)
+        if not found and unrolling.circuit.limits:
+            raise OutOfTime
+        return found
 
     def violation(self, name: str | None, deadline: Deadline) -> Reachable | None:
         """Return an execution that breaks the property or assertion `name` (None: any).
@@ -105,7 +113,13 @@ class SymbolicSearch:
             for scope, depth in depths.items()
             if depth
         ]
-        return f"executions of {'; '.join(parts)} (with any integers)" if parts else ""
+        return f"executions of {'; '.join(parts)} (with {self._values(depths)})" if parts else ""
+
+    def _values(self, scopes: Iterable[Scope]) -> str:
+        """Return in words which integers, lists and maps the search has covered."""
+        limits = {k: n for s in scopes for k, n in self._unrollings[s].circuit.limits.items()}
+        texts = (f"{what} of up to {size} {_COUNTED[what]}" for what, size in sorted(limits.items()))
+        return ", ".join(("any integers", *texts))
 
     def _turns(self, deadline: Deadline) -> Iterator[tuple[Scope, int]]:
         """Yield instances and depths until the deadline. Beyond six, depths go in twos."""
@@ -167,5 +181,5 @@ class SymbolicSearch:
                 value = start.functions[symbol][()]
                 assert isinstance(value, int)
                 values[symbol.declared] = value
-        words = f"with {unrolling.scope.describe(model)} and any integers, {within}"
+        words = f"with {unrolling.scope.describe(model)} and {self._values([unrolling.scope])}, {within}"
         return Reachable(min(broken), replace(trace, parameters=tuple(values.items())), words)

@@ -27,8 +27,8 @@ from accordant.model.system import (
     Update,
     quantities,
 )
-from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, exists
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
+from accordant.model.term import Apply, Sort, Symbol, Term, Var, exists
+from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.smt import Node
 from accordant.modelcheck.bmc.symbolic import Cell, SymbolicGrounder, plain
 from accordant.modelcheck.scope import Scope
@@ -87,11 +87,10 @@ class Layer:
         ground, trigger = self._ground, action.trigger
         if not isinstance(trigger, Received | Requested | TimedOut | Forged):
             return
-        first: dict[Sort, Cell] = {BOOL: FALSE_LITERAL, INT: ground.circuit.number(0)}
         for field in trigger.fields:
             if field.present is not None and field.present in arguments:
                 for v in filter(arguments.__contains__, field.variables):
-                    blank = ground.same(v.sort, arguments[v], first.get(v.sort, 0))
+                    blank = ground.same(v.sort, arguments[v], ground.blank(v.sort))
                     yield [plain(arguments[field.present]), blank]
 
     def fails(self, name: str | None) -> Literal:
@@ -113,10 +112,11 @@ class Layer:
         return None
 
     def unknowns(self) -> list[Node]:
-        """Return the integer parameters of the step of the last solution."""
+        """Return the integers in the parameters of the step of the last solution."""
         step = self.step()
         cells = {} if step is None else self._arguments[step.action.name]
-        return [plain(cell) for variable, cell in cells.items() if variable.sort == INT]
+        inside = self._ground.collections.unknowns
+        return [node for variable, cell in cells.items() for node in inside(variable.sort, cell)]
 
 
 class SymbolicUnrolling:

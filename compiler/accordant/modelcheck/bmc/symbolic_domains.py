@@ -1,0 +1,162 @@
+"""The values that a guarded variable has to take when it is grounded by `symbolic`.
+
+They come from its sources (see `finite.integers`) and from its bounds (see `finite.bounds`). More
+values do no harm. Where the distance between two bounds is not known, it is limited to `WIDTH`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from itertools import product
+from math import inf
+from typing import TYPE_CHECKING, Final
+
+from accordant.deadline import OutOfTime
+from accordant.finite.bounds import Span, contributes, spans
+from accordant.finite.integers import sources
+from accordant.model.substitute import bound_variables
+from accordant.model.system import Update
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    TRUE,
+    Apply,
+    Ite,
+    Join,
+    Quantified,
+    Sum,
+    Term,
+    Var,
+    conjunction,
+    disjunction,
+    negation,
+    subterms,
+)
+from accordant.modelcheck.bmc.expander import Place
+from accordant.modelcheck.bmc.sat import FALSE_LITERAL
+from accordant.modelcheck.bmc.symbolic_collections import plain
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
+
+WIDTH: Final = 8
+"""Integers at most between two bounds whose distance is unknown, unless lists can be longer."""
+
+_KNOWN_WIDTH: Final = 256
+"""Integers at most that are listed between two bounds whose distance is known."""
+
+Domain = Callable[[], list[Place]]
+
+
+def changes(update: Update, initial: Term | None) -> Term:
+    """Return a formula that holds wherever an update gives a symbol a row or key that is new."""
+
+    def differs(value: Term) -> Term:
+        if isinstance(value, Ite):
+            cases = ((value.condition, value.then), (negation(value.condition), value.otherwise))
+            return disjunction(conjunction((test, differs(branch))) for test, branch in cases)
+        return FALSE if value in (initial, Apply(update.symbol, update.formals)) else TRUE
+
+    return update.value if update.symbol.result == BOOL else differs(update.value)
+
+
+class Domains:
+    """Compiles the domains of variables in `terms`, which matter only where `guards` hold.
+
+    The variables that `terms` bind, and the `formals`, have no value yet.
+    """
+
+    def __init__(
+        self,
+        ground: SymbolicGrounder,
+        terms: Sequence[Term],
+        guards: Sequence[Term],
+        formals: Iterable[Var] = (),
+    ) -> None:
+        self._ground, self._terms, self._guards = ground, terms, guards
+        self._loose = frozenset(formals).union(*map(bound_variables, terms))
+        self._known = frozenset[Var]().union(*map(ground.free, terms)) - self._loose
+
+    def of(self, variable: Var, pending: frozenset[Var] = frozenset()) -> Domain:
+        """Compile a domain. Those of `pending` are being collected, so they can't be used."""
+        ground = self._ground
+        if variable.sort not in ground.computed:
+            return lambda: list(ground.places(variable.sort))
+        found, pending = sources(variable, self._terms), pending | {variable}
+        parts: list[tuple[frozenset[Var], Domain]] = [
+            *((ground.free(t), partial(self._equal, t)) for t in found.equals),
+            *((ground.free(t), partial(self._members, t, column)) for t, column in found.members),
+            *((ground.free(t), partial(self._prefixes, t)) for t in found.prefixes),
+            *((s.free, partial(self._between, variable, s)) for s in self._spans(variable)),
+        ]
+        usable = []
+        for free, compute in parts:
+            if pending.isdisjoint(free):
+                inner = sorted(free & self._loose, key=lambda v: v.name)
+                usable.append((compute, inner, [self.of(v, pending) for v in inner]))
+
+        def run() -> list[Place]:
+            ground.check_time()
+            places = [k for s, i in found.columns if s in ground.keys for k in ground.keys[s](i)]
+            for compute, inner, domains in usable:
+                saved = [ground.value_of(v) for v in inner]
+                for row in product(*(domain() for domain in domains)):
+                    for one, place in zip(inner, row, strict=True):
+                        ground.bind(one, place)
+                    places += compute()
+                for one, place in zip(inner, saved, strict=True):
+                    ground.bind(one, place)
+            return list(dict.fromkeys(places))
+
+        return run
+
+    def _spans(self, variable: Var) -> Iterator[Span]:
+        """Yield the spans of a variable; those of an inner one are in its own binder."""
+        guards = [self._guards]
+        if variable in self._loose:
+            binders = (
+                part
+                for term in self._terms
+                for part in subterms(term)
+                if isinstance(part, Quantified | Sum | Join) and variable in part.variables
+            )
+            guards = [[_guard(binder)] for binder in binders] or guards
+        for formulas in guards:
+            yield from spans(variable, formulas, self._known - {variable}, self._ground.computed)
+
+    def _equal(self, term: Term) -> list[Place]:
+        return [plain(self._ground.value(term))]
+
+    def _members(self, whole: Term, column: int) -> list[Place]:
+        items = self._ground.collections.items(whole.sort, self._ground.value(whole))
+        return [plain(row[column]) for _, row in items]
+
+    def _prefixes(self, whole: Term) -> list[Place]:
+        return self._ground.collections.prefixes(whole.sort, self._ground.value(whole))
+
+    def _between(self, variable: Var, span: Span) -> list[Place]:
+        ground, circuit = self._ground, self._ground.circuit
+        saved = ground.value_of(variable)
+        ground.bind(variable, circuit.far)
+        matters = circuit.conjunction([ground.closed(formula) for formula in span.conditions])
+        ground.bind(variable, saved)
+        if matters == FALSE_LITERAL:
+            return []
+        low, high = plain(ground.value(span.low)), plain(ground.value(span.high))
+        (least, _), (_, greatest) = circuit.range_of(low), circuit.range_of(high)
+        if -inf < least and greatest < inf and greatest - least < _KNOWN_WIDTH:
+            return [circuit.number(value) for value in range(int(least), int(greatest) + 1)]
+        width = max(WIDTH, ground.collections.longest)
+        places = [circuit.operation("+", low, circuit.number(offset)) for offset in range(width)]
+        fits = circuit.disjunction((-matters, circuit.at_most(high, places[-1])))
+        if fits == FALSE_LITERAL:
+            raise OutOfTime
+        circuit.limit("ranges", width, fits)
+        return places
+
+
+def _guard(binder: Quantified | Sum | Join) -> Term:
+    if isinstance(binder, Quantified):
+        return binder.body if binder.kind == "exists" else negation(binder.body)
+    return contributes(binder.body)
