@@ -272,7 +272,7 @@ class Prover:
         strengths = self._collections.strengths(task.formulas)
         for attempt in attempts:
             if attempt.form is None and not attempt.horizon and Strength.ORDER in strengths:
-                # Left to itself, Z3 runs away with the laws about positions, and ignores its limits.
+                # Left to itself, Z3 runs away with the laws about positions, past its limits.
                 yield replace(attempt, laws=Strength.ORDER)
                 if attempt.budget > _GLANCE:
                     yield replace(attempt, form="both ways", whole=False)

@@ -133,7 +133,9 @@ class IntegerCircuit(Circuit):
         (a, b), (c, d) = self.range_of(left), self.range_of(right)
         if operator == "*" or not all(abs(end) < _SMALL for end in (a, b, c, d)):
             return node
-        return self.narrow(node, a + c, b + d) if operator == "+" else self.narrow(node, a - d, b - c)
+        return (
+            self.narrow(node, a + c, b + d) if operator == "+" else self.narrow(node, a - d, b - c)
+        )
 
     def select(self, condition: Literal, then: Node, otherwise: Node) -> Node:
         """Return `then` where `condition` is true, else `otherwise`."""

@@ -147,7 +147,9 @@ class SymbolicGrounder(Grounder):
             uniqueness(symbol) for symbol in mutable if symbol.unique and symbol not in finite
         ]
         paddings = (invariant.formula for invariant in padding_invariants(self.model))
-        shapes += [formula for formula in paddings if any(map(self.is_computed, symbols_of(formula)))]
+        shapes += [
+            formula for formula in paddings if any(map(self.is_computed, symbols_of(formula)))
+        ]
         self.circuit.require([state.closed(formula)] for formula in shapes)
         return state
 
@@ -163,7 +165,9 @@ class SymbolicGrounder(Grounder):
             new = self.value(update.value)
             if known and symbol.result in self.collections.sorts:
                 new, fits = self.collections.shortened(symbol.result, new)
-                self.circuit.limit("lists", self.collections.longest, self.circuit.disjunction((-taken, fits)))
+                self.circuit.limit(
+                    "lists", self.collections.longest, self.circuit.disjunction((-taken, fits))
+                )
             cell = new if cell is None else self.choose(symbol.result, taken, new, cell)
         assert cell is not None
         return cell
@@ -295,7 +299,9 @@ class SymbolicGrounder(Grounder):
 
     def _finite_rows(self, symbol: Symbol) -> Iterator[PlaceRow]:
         """Yield the rows of a symbol with 0 in the computed columns."""
-        return product(*((0,) if sort in self.computed else self.places(sort) for sort in symbol.arguments))
+        return product(
+            *((0,) if sort in self.computed else self.places(sort) for sort in symbol.arguments)
+        )
 
     def _rigid_default(self, symbol: Symbol, row: PlaceRow) -> Cell:
         if symbol.result == BOOL:
@@ -417,7 +423,9 @@ class SymbolicGrounder(Grounder):
 
                 return read
             case Operation(arguments=arguments):
-                cells = [(self.formula if a.sort == BOOL else self.expression)(a) for a in arguments]
+                cells = [
+                    (self.formula if a.sort == BOOL else self.expression)(a) for a in arguments
+                ]
 
                 def operate() -> Any:
                     self.check_time()

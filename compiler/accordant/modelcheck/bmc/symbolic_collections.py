@@ -10,10 +10,9 @@ Operations are exact. Only the lists that are free or stored have a greatest len
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import combinations, product
+from itertools import chain, combinations, product
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
-from accordant.finite.integers import terms_of
 from accordant.finite.ranges import collection_sorts, column_sorts
 from accordant.finite.structure import Row, Value
 from accordant.model.layout import Flat, leaves
@@ -75,12 +74,19 @@ class _Entry(NamedTuple):
 def longest(model: Model) -> int:
     """Return a length that exceeds the small constants that lengths are compared with."""
     found = _LEAST
-    for term in (part for term in terms_of(model) for part in subterms(term)):
+    terms = [
+        *(u.value for u in model.initial),
+        *(c.formula for c in (*model.axioms, *model.properties)),
+    ]
+    for action in model.actions:
+        terms += (action.guard, *(update.value for update in action.updates))
+        terms += (*(c.formula for c in action.contents), *(a.formula for a in action.assertions))
+    for term in chain.from_iterable(map(subterms, terms)):
         if isinstance(term, AtMost | Equal) and term.left.sort == INT:
             parts = list(subterms(term))
             if any(isinstance(p, Operation) and p.operator == "length" for p in parts):
                 numbers = (abs(p.value) for p in parts if isinstance(p, Number))
-                found = max((found, *(min(n + 2, _MOST) for n in numbers if n < _MOST)))
+                found = max((found, *(n + 2 for n in numbers if n + 2 <= _MOST)))
         found = max(found, _written(term))
     return found
 
@@ -125,7 +131,11 @@ class SymbolicCollections:
     def _columns(self, sort: Sort) -> tuple[tuple[Sort, ...], tuple[Sort, ...]]:
         """Return the sorts of an element or key, and of a map's value."""
         of = self.sorts[sort]
-        return (leaves(of.element), ()) if isinstance(of, ListSort) else (leaves(of.key), of.value_sorts)
+        return (
+            (leaves(of.element), ())
+            if isinstance(of, ListSort)
+            else (leaves(of.key), of.value_sorts)
+        )
 
     def _is_list(self, sort: Sort) -> bool:
         return isinstance(self.sorts[sort], ListSort)
@@ -158,8 +168,14 @@ class SymbolicCollections:
         if not self._is_list(sort):
             cases = ((test, then), (-test, otherwise))
             return self._map(sort, [e for c, m in cases for e in self._where(sort, m, c)])
-        one, other, sorts = self._list(sort, then), self._list(sort, otherwise), self._columns(sort)[0]
-        rows = [self._choose_row(sorts, test, *both) for both in zip(one.rows, other.rows, strict=False)]
+        one, other, sorts = (
+            self._list(sort, then),
+            self._list(sort, otherwise),
+            self._columns(sort)[0],
+        )
+        rows = [
+            self._choose_row(sorts, test, *both) for both in zip(one.rows, other.rows, strict=False)
+        ]
         rest = one.rows[len(rows) :] + other.rows[len(rows) :]
         length = self._circuit.select(test, one.length, other.length)
         return self._number(sort, _List(length, (*rows, *rest)))
@@ -188,7 +204,9 @@ class SymbolicCollections:
             case "unit":
                 return self._number(sort, _List(self._int(1), (row,)))
             case "entry":
-                return self._map(sort, self._entry(sort, row[: term.position], row[term.position :]))
+                return self._map(
+                    sort, self._entry(sort, row[: term.position], row[term.position :])
+                )
             case "+":
                 return self.plus(sort, row[0], row[1])
             case "slice":
@@ -197,11 +215,15 @@ class SymbolicCollections:
                 return self._list(sort, row[0]).length
             case "length":
                 one, zero = self._int(1), self._int(0)
-                return circuit.total(circuit.select(p, one, zero) for p, _ in self.items(sort, row[0]))
+                return circuit.total(
+                    circuit.select(p, one, zero) for p, _ in self.items(sort, row[0])
+                )
             case "at":
                 found = self._ground.blank(term.sort)
                 for k, (present, element) in enumerate(self.items(sort, row[0])):
-                    here = circuit.conjunction((present, circuit.equal(plain(row[1]), self._int(k))))
+                    here = circuit.conjunction(
+                        (present, circuit.equal(plain(row[1]), self._int(k)))
+                    )
                     found = self._ground.choose(term.sort, here, element[term.position], found)
                 return found
             case "get":
@@ -223,7 +245,9 @@ class SymbolicCollections:
             first, second = self._list(sort, one), self._list(sort, other)
             return self._placed(sort, [(self._int(0), first), (first.length, second)])
         kept = (
-            e._replace(present=self._circuit.conjunction((e.present, -self._contains(sort, other, e.key))))
+            e._replace(
+                present=self._circuit.conjunction((e.present, -self._contains(sort, other, e.key)))
+            )
             for e in self._entries(sort, one)
         )
         return self._map(sort, (*kept, *self._entries(sort, other)))
@@ -271,21 +295,28 @@ class SymbolicCollections:
         length = circuit.select(circuit.at_most(high, low), zero, circuit.operation("-", high, low))
         circuit.narrow(length, 0, size)
         rows = list(whole.rows)
-        for k, offset in ((k, offset) for k in range(size) for offset in range(1, size - k)):
+        for offset in range(1, size):
             there = circuit.equal(low, self._int(offset))
-            rows[k] = self._choose_row(sorts, there, whole.rows[k + offset], rows[k])
+            for k in range(size - offset):
+                rows[k] = self._choose_row(sorts, there, whole.rows[k + offset], rows[k])
         return self._number(sort, _List(length, tuple(rows)))
 
     def prefixes(self, sort: Sort, cell: Cell) -> list[int]:
         """Return all prefixes of a list."""
         whole, circuit = self._list(sort, cell), self._circuit
         return [
-            self._number(sort, _List(circuit.select(self._has(whole, k - 1), self._int(k), whole.length), whole.rows[:k]))
+            self._number(
+                sort,
+                _List(
+                    circuit.select(self._has(whole, k - 1), self._int(k), whole.length),
+                    whole.rows[:k],
+                ),
+            )
             for k in range(len(whole.rows) + 1)
         ]
 
     def joined(self, sort: Sort, bodies: Sequence[tuple[Node, Cell]]) -> int:
-        """Return lists concatenated in the order of their indexes; of equal ones the first counts."""
+        """Return lists concatenated in the order of their indexes, one for each index."""
         circuit, zero = self._circuit, self._int(0)
         parts: list[tuple[Node, _List]] = []
         for index, body in bodies:
@@ -294,7 +325,8 @@ class SymbolicCollections:
 
         def offset(index: Node) -> Node:
             return circuit.total(
-                circuit.select(circuit.at_most(index, other), zero, part.length) for other, part in parts
+                circuit.select(circuit.at_most(index, other), zero, part.length)
+                for other, part in parts
             )
 
         return self._placed(sort, [(offset(index), part) for index, part in parts])
@@ -312,7 +344,9 @@ class SymbolicCollections:
             return tuple(cell for cell, _ in pairs)
 
         if not self._is_list(sort):
-            entries = [e._replace(value=cut(second, e.present, e.value)) for e in self._entries(sort, cell)]
+            entries = [
+                e._replace(value=cut(second, e.present, e.value)) for e in self._entries(sort, cell)
+            ]
             return self._number(sort, tuple(entries)), circuit.conjunction(fits)
         length, most = self._list(sort, cell).length, self._int(self.longest)
         rows = tuple(cut(first, *item) for item in self.items(sort, cell)[: self.longest])
@@ -354,7 +388,9 @@ class SymbolicCollections:
         def matches(own: _Entry) -> Iterator[Literal]:
             for key, present, value in self._entries(sort, other):
                 if (same := self._same_row(keys, own.key, key)) != FALSE_LITERAL:
-                    yield circuit.conjunction((present, same, self._same_row(values, own.value, value)))
+                    yield circuit.conjunction(
+                        (present, same, self._same_row(values, own.value, value))
+                    )
 
         entries = self._entries(sort, one)
         return circuit.conjunction(circuit.disjunction((-e.present, *matches(e))) for e in entries)
@@ -382,9 +418,13 @@ class SymbolicCollections:
             if sort in ground.computed:
                 columns.append([ground.new_cell(sort) for _ in range(_KEYS)])
                 pairs = combinations(columns[-1], 2)
-                circuit.limit("maps", _KEYS, -circuit.disjunction(ground.same(sort, *p) for p in pairs))
+                circuit.limit(
+                    "maps", _KEYS, -circuit.disjunction(ground.same(sort, *p) for p in pairs)
+                )
             else:
-                columns.append((FALSE_LITERAL, TRUE_LITERAL) if sort == BOOL else ground.places(sort))
+                columns.append(
+                    (FALSE_LITERAL, TRUE_LITERAL) if sort == BOOL else ground.places(sort)
+                )
         default = tuple(map(ground.value, of.default))
         for key in product(*columns):
             if (allowed := self._padded(of.key, key)) == FALSE_LITERAL:
@@ -448,4 +488,6 @@ class SymbolicCollections:
         if self._is_list(sort):
             rows = tuple(cells(first, row) for row in value)
             return self._number(sort, _List(self._int(len(rows)), rows))
-        return self._map(sort, (_Entry(cells(first, k), TRUE_LITERAL, cells(second, v)) for k, v in value))
+        return self._map(
+            sort, (_Entry(cells(first, k), TRUE_LITERAL, cells(second, v)) for k, v in value)
+        )

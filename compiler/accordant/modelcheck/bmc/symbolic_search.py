@@ -118,7 +118,9 @@ class SymbolicSearch:
     def _values(self, scopes: Iterable[Scope]) -> str:
         """Return in words which integers, lists and maps the search has covered."""
         limits = {k: n for s in scopes for k, n in self._unrollings[s].circuit.limits.items()}
-        texts = (f"{what} of up to {size} {_COUNTED[what]}" for what, size in sorted(limits.items()))
+        texts = (
+            f"{what} of up to {size} {_COUNTED[what]}" for what, size in sorted(limits.items())
+        )
         return ", ".join(("any integers", *texts))
 
     def _turns(self, deadline: Deadline) -> Iterator[tuple[Scope, int]]:
@@ -181,5 +183,6 @@ class SymbolicSearch:
                 value = start.functions[symbol][()]
                 assert isinstance(value, int)
                 values[symbol.declared] = value
-        words = f"with {unrolling.scope.describe(model)} and {self._values([unrolling.scope])}, {within}"
+        covered = self._values([unrolling.scope])
+        words = f"with {unrolling.scope.describe(model)} and {covered}, {within}"
         return Reachable(min(broken), replace(trace, parameters=tuple(values.items())), words)
