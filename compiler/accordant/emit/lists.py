@@ -110,8 +110,8 @@ def _changes(
     before, after = cast(Mapping[object, _V], old), cast(Mapping[object, _V], new)
     for key in sorted({*before, *after}, key=repr):
         if depth > 1:
-            inner = before.get(key, {}), after.get(key, {})
-            yield from _changes((*keys, key), *inner, depth - 1, default)
+            was, now = before.get(key), after.get(key)
+            yield from _changes((*keys, key), was or {}, now or {}, depth - 1, default)
         elif before.get(key, default) != after.get(key, default):
             yield (*keys, key), before.get(key, default), after.get(key, default)
 ''',

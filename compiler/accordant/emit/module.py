@@ -480,7 +480,7 @@ def _imports(text: str) -> Iterator[str]:
         yield "import enum"
     for module, candidates in _IMPORTS.items():
         imported = [name for name in candidates if name in used]
-        if imported:
-            yield f"from {module} import {', '.join(imported)}"
+        lines = [", ".join(imported)] if imported else []
         if (name := _PRIVATE_IMPORTS.get(module)) and f"_{name}" in used:
-            yield f"from {module} import {name} as _{name}"
+            lines.append(f"{name} as _{name}")
+        yield from (f"from {module} import {line}" for line in sorted(lines))

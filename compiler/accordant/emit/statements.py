@@ -375,16 +375,16 @@ class Body(Conditions):
     def note_entries(self, variable: checked.Variable, keys: list[str], new: str) -> None:
         """Note the entries in which the durable map at `keys` differs from `new`."""
         default = str(self.expressions.fixed_default(variable))
-        typed = f"cast({types.fixed(types.entry_type(variable.type), self.names)}, {default})"
         in_parts = holds_sets(variable) or holds_lists(variable)
-        at, after = self.temporary("keys"), self.temporary("after")
-        before = self.temporary("before") if in_parts else "_"
+        entry, give = types.entry_type(variable.type), self.scope.give
+        at, after = give("keys of a write", "keys"), give(("after", entry), "after")
+        before = give(("before", entry), "before") if in_parts else "_"
         arguments = (
             f"({', '.join(keys)}{',' if len(keys) == 1 else ''})",
             self.expressions.read(variable, keys),
             new,
             str(types.depth(variable.type) - len(keys)),
-            typed if in_parts else default,
+            f"cast({types.fixed(entry, self.names)}, {default})" if in_parts else default,
         )
         self.lines.add(f"for {at}, {before}, {after} in _changes({', '.join(arguments)}):")
         self.lines.depth += 1
