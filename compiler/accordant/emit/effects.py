@@ -9,11 +9,14 @@ part. `fits_literal` decides; the other form appends to a list at each statement
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import assert_never
+from itertools import count
+from typing import Any, assert_never
+
+from msgspec.structs import replace
 
 from accordant.check import checked
 from accordant.check.types import MapType, Type
-from accordant.check.walk import all_statements, own_expressions
+from accordant.check.walk import all_statements, own_expressions, rewritten
 from accordant.emit.lists import holds_lists
 from accordant.emit.sets import holds_sets
 from accordant.emit.simplify import Statements, variables_read, walk
@@ -128,6 +131,31 @@ def is_effect(statement: checked.Statement) -> bool:
         statement,
         checked.Send | checked.Broadcast | checked.Emit | checked.Arm | checked.Disarm,
     )
+
+
+def with_stable_keys(statements: Statements, durability: Durability) -> Statements:
+    """Name the keys of durable entries that their own assignment may change, as in `m[m[k]] := v`.
+
+    The write of an entry is built after the assignment, from its keys.
+    """
+    numbers = count(-1, -1)  # no binding of the spec has a negative number
+
+    def named(statement: Any) -> list[Any]:
+        if not isinstance(statement, checked.Assign) or durability.place(statement) is None:
+            return [statement]
+        lets, keys = [], list(statement.keys)
+        for index, key in enumerate(keys):
+            if statement.variable.name in variables_read((key,)):
+                number = next(numbers)
+                binding = checked.Binding(f"key_{-number}", key.type, number, key.span)
+                lets.append(checked.Let(checked.BindPattern(binding), key, key.span))
+                keys[index] = checked.Local(binding, key.span)
+        return [*lets, replace(statement, keys=tuple(keys))]
+
+    def rule(node: Any) -> Any:
+        return tuple(s for part in node for s in named(part)) if isinstance(node, tuple) else node
+
+    return rewritten(statements, rule)
 
 
 def fits_literal(statements: Statements, durability: Durability) -> bool:

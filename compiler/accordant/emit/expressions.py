@@ -21,6 +21,7 @@ from accordant.check.types import (
     QuorumType,
     RoleType,
     SetType,
+    TupleType,
     Type,
     UnionType,
     element_type,
@@ -67,6 +68,8 @@ _FIXED = (
     *(checked.Element, checked.Content, checked.Best, checked.Interval),
 )
 """Expressions whose value, if it is a set, is a `frozenset`."""
+
+_MAY_RAISE = checked.Element, checked.Updated, checked.Best
 
 
 @dataclass(slots=True)
@@ -149,6 +152,8 @@ class Expressions:
                 return Code(f"{{{self.texts(elements)}}}" if elements else "set()")
             case checked.Changed():
                 return self.changed(node)
+            case checked.FieldOf(subject=subject) if isinstance(subject.type, TupleType):
+                return Code(f"{self.code(subject).atom}[{node.index}]")
             case checked.FieldOf(subject=subject, name=name):
                 class_ = self.names.type(subject.type)
                 return Code(f"{self.code(subject).atom}.{self.names.field(class_, name)}")
@@ -201,6 +206,15 @@ class Expressions:
                 then, condition = self.operand(node.then), self.operand(node.condition)
                 text = f"{then} if {condition} else {self.text(node.otherwise)}"
                 return Code(text, Strength.CONDITIONAL)
+            case checked.SetOf(ranges=[each], condition=None, element=checked.Local() as local) if (
+                local.binding == each.binding
+                and each.domain is not None
+                and (
+                    isinstance(each.domain.type, ListType)
+                    or isinstance(each.domain, checked.Interval)
+                )
+            ):
+                return Code(f"set({self.elements(each.domain).text})")
             case checked.SetOf():
                 return Code(f"{{{self.generator(node)}}}")
             case checked.Every():
@@ -235,7 +249,7 @@ class Expressions:
             case checked.EmptyMap():
                 return Code("_FrozenMap()")
             case checked.MapOf():
-                return Code(f"_map({{{self.generator(node)}}}, {self.absent(node.type)})")
+                return self.map_of(node)
             case checked.Updated():
                 arguments = [self.texts((node.subject, node.key, node.value))]
                 if isinstance(node.type, MapType):
@@ -295,18 +309,20 @@ class Expressions:
         if isinstance(node, checked.MapOf):
             text = f"{self.locals[node.each.binding.number]}: {text}"
         for one in ranges(node):
-            whole = one.domain is None or isinstance(one.domain, checked.Every)
-            domain = (
-                _at_least(self.elements(one.domain), Strength.OR)
-                if one.domain and not whole
-                else self.domain(one.binding.type)
-            )
-            if isinstance(node, checked.MapOf) and one.domain is not None and not whole:
-                domain = self.in_order(one.domain)  # a `dict` shows its order of insertion
+            # A `dict` shows the order of insertion.
+            domain = self.source(one, ordered=isinstance(node, checked.MapOf))
             text += f" for {self.locals[one.binding.number]} in {domain}"
         if node.condition is not None:
             text += f" if {self.operand(node.condition)}"
         return text
+
+    def source(self, each: checked.Range, ordered: bool) -> str:
+        """Return what a `for` clause iterates."""
+        if each.domain is None or isinstance(each.domain, checked.Every):
+            return self.domain(each.binding.type)
+        if ordered:
+            return self.in_order(each.domain)
+        return _at_least(self.elements(each.domain), Strength.OR)
 
     def domain(self, type_: Type) -> str:
         """Return all values of a role, an enum or `bool`."""
@@ -372,6 +388,22 @@ class Expressions:
     def stored(self, place: str, type_: Type) -> Code:
         """Return the value at a place in a variable; a whole map is copied."""
         return Code(frozen(place, type_, self.names) if isinstance(type_, MapType) else place)
+
+    def map_of(self, node: checked.MapOf) -> Code:
+        """Return a map comprehension; linters ask for `fromkeys` if all values are the same."""
+        each, absent = node.each, self.absent(node.type)
+        raises = any(isinstance(part, _MAY_RAISE) for part in checked.walk(node.element))
+        own = {
+            binding.number for binding in checked.walk(each) if isinstance(binding, checked.Binding)
+        }
+        reads = any(
+            isinstance(part, checked.Binding) and part.number in own
+            for part in checked.walk(node.element)
+        )
+        if node.condition is None and not raises and not reads:
+            keys = self.source(each, ordered=True)
+            return Code(f"_map(dict.fromkeys({keys}, {self.fixed(node.element).text}), {absent})")
+        return Code(f"_map({{{self.generator(node)}}}, {absent})")
 
     def absent(self, type_: Type) -> str | None:
         """Return the value of the entries that a map value does not have."""

@@ -51,6 +51,11 @@ def check_opaques(lines: Lines, names: Names, type_: Type, value: str, where: st
         lines.depth -= 1
         if len(lines.items) == start:
             lines.items.pop()
+        elif head.startswith("if ") and lines.items[start][1].startswith("if "):
+            (depth, inner), *body = lines.items[start:]
+            if all(deeper > depth for deeper, _ in body):  # linters ask for a single `if`
+                both = f"{head[:-1]} and {inner.removeprefix('if ')}"
+                lines.items[start - 1 :] = [(depth - 1, both), *((d - 1, s) for d, s in body)]
 
     # One name per loop, since a type checker gives each name one type.
     item = f"_item_{len(lines.items)}"

@@ -22,7 +22,7 @@ from accordant.check.types import (
 from accordant.check.walk import all_statements, bindings
 from accordant.emit import types
 from accordant.emit.conditions import Conditions
-from accordant.emit.effects import Durability, Place, fits_literal, is_effect
+from accordant.emit.effects import Durability, Place, fits_literal, is_effect, with_stable_keys
 from accordant.emit.expressions import Code, Expressions, is_simple
 from accordant.emit.frame import Lines
 from accordant.emit.lists import holds_lists
@@ -45,6 +45,7 @@ class Body(Conditions):
         guard: checked.Expression | None,
         statements: Statements,
     ) -> None:
+        statements = with_stable_keys(statements, durability)
         everything = list(expressions_in(statements))
         if guard is not None:
             everything += walk(guard)
@@ -366,7 +367,8 @@ class Body(Conditions):
         if self.durability.keeps(statement.variable):
             if not empty and not new.isidentifier():
                 name = self.temporary(f"new_{statement.variable.name}")
-                self.lines.add(f"{name} = {new}")
+                type_ = f": {types.fixed(value.type, self.names)}" * _needs_annotation(value)
+                self.lines.add(f"{name}{type_} = {new}")
                 new = name
             keys = [self.expressions.text(key) for key in statement.keys]
             self.note_entries(statement.variable, keys, new)
