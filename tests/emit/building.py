@@ -17,6 +17,7 @@ OWN = sorted(path.relative_to(ROOT).as_posix() for path in (ROOT / "tests/emit/s
 SPECS = [
     *sorted(path.relative_to(ROOT).as_posix() for path in (ROOT / "specs").rglob("*.accord")),
     "tests/specs/all_constructs.accord",
+    "tests/specs/all_data.accord",
     *OWN,
 ]
 """Every spec of the house that compiles, relative to its root."""

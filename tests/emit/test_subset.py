@@ -5,8 +5,10 @@ from __future__ import annotations
 import ast
 
 import pytest
+from accordant.check.checked import walk
+from accordant.check.types import ListType
 
-from tests.emit.building import SPECS, emitted
+from tests.emit.building import SPECS, compiled, emitted
 
 STATEMENTS = (
     *(ast.Assign, ast.AnnAssign, ast.AugAssign, ast.Expr, ast.If, ast.For),
@@ -16,6 +18,7 @@ EXPRESSIONS = (
     *(ast.Name, ast.Attribute, ast.Subscript, ast.Constant, ast.Call, ast.Starred),
     *(ast.Tuple, ast.Set, ast.List, ast.Dict, ast.ListComp, ast.GeneratorExp, ast.NamedExpr),
     *(ast.BoolOp, ast.UnaryOp, ast.BinOp, ast.Compare, ast.IfExp, ast.SetComp, ast.Lambda),
+    *(ast.Slice, ast.DictComp),
 )
 OPERATORS = (
     *(ast.And, ast.Or, ast.Not, ast.Add, ast.Sub, ast.BitOr, ast.Mult, ast.FloorDiv),
@@ -23,6 +26,7 @@ OPERATORS = (
     *(ast.Eq, ast.NotEq, ast.Lt, ast.LtE, ast.Gt, ast.GtE, ast.In, ast.NotIn, ast.Is, ast.IsNot),
 )
 BUILT_IN = {"len", "min", "max", "sum", "all", "any", "sorted", "set", "frozenset"}
+BUILT_IN |= {"tuple", "dict", "range", "isinstance", "cast"}
 METHODS = {
     "add",
     "discard",
@@ -37,14 +41,19 @@ METHODS = {
     "intersection",
     "added",
     "removed",
+    "appended",
+    "replaced",
+    "items",
+    "fromkeys",
 }
 
 
 class Handler(ast.NodeVisitor):
     """Visits a handler and fails at what is not in the subset."""
 
-    def __init__(self, defined: set[str]) -> None:
+    def __init__(self, defined: set[str], lists: bool) -> None:
         self.defined = defined
+        self.lists = lists
         self.in_test = False
         self.depth_of_loops = 0
 
@@ -52,6 +61,12 @@ class Handler(ast.NodeVisitor):
         allowed = (*STATEMENTS, *EXPRESSIONS, *OPERATORS, ast.expr_context, ast.comprehension)
         assert isinstance(node, (*allowed, ast.keyword)), ast.dump(node)
         super().visit(node)
+
+    def is_ordered(self, node: ast.expr) -> bool:
+        """Whether a loop's order is repeatable; a list cannot be told from a set by its syntax."""
+        return (
+            is_sorted(node) or ast.unparse(node).startswith(("range(", "_changes(")) or self.lists
+        )
 
     def visit_AnnAssign(self, node: ast.AnnAssign) -> None:
         assert isinstance(node.target, ast.Name)
@@ -77,7 +92,7 @@ class Handler(ast.NodeVisitor):
     def visit_For(self, node: ast.For) -> None:
         if clears(node):
             return
-        assert is_sorted(node.iter), ast.unparse(node.iter)
+        assert self.is_ordered(node.iter), ast.unparse(node.iter)
         self.visit(node.iter)
         assert not node.orelse
         self.depth_of_loops += 1
@@ -107,7 +122,7 @@ class Handler(ast.NodeVisitor):
 
     def visit_ListComp(self, node: ast.ListComp) -> None:
         (generator,) = node.generators
-        assert is_sorted(generator.iter)
+        assert self.is_ordered(generator.iter)
         assert ast.unparse(node.elt) == ast.unparse(generator.target)
         assert len(generator.ifs) == 1
         self.generic_visit(node)
@@ -156,7 +171,7 @@ def clears(loop: ast.For) -> bool:
     keys = loop.iter
     if isinstance(keys, ast.Call) and is_sorted(keys):
         (keys,) = keys.args
-    body = sorted(map(ast.unparse, loop.body), key=lambda line: line.startswith("self._sets."))
+    body = sorted(map(ast.unparse, loop.body), key=lambda line: line.startswith("self._"))
     match keys, body:
         case ast.Attribute(), [removal, _, *_] if removal.startswith("del "):  # all entries
             assert removal == f"del {ast.unparse(keys)}[{ast.unparse(loop.target)}]"
@@ -166,7 +181,9 @@ def clears(loop: ast.For) -> bool:
             assert ast.unparse(keys.elt) == ast.unparse(keys.generators[0].target) == key
             assert removal == f"del {place}[{key}]"
             assert bool(notes) == (keys is not loop.iter)
-            assert all(note.startswith(("note(writes, ", "self._sets.")) for note in notes)
+            assert all(
+                note.startswith(("note(writes, ", "self._sets.", "self._lists.")) for note in notes
+            )
             return True
         case _:
             return False
@@ -232,15 +249,16 @@ def test_handlers_keep_to_the_subset(spec: str) -> None:
         if isinstance(method, ast.FunctionDef) and method.name.startswith("on_")
     ]
     assert handlers
+    lists = any(isinstance(node, ListType) for node in walk(compiled(spec)))
     for routine in ast.walk(module):
         if isinstance(routine, ast.FunctionDef) and is_routine(routine, spec):
             for statement in routine.body[1:]:
-                Handler(defined).visit(statement)
+                Handler(defined, lists).visit(statement)
     for handler in handlers:
         documentation, *statements = handler.body
         assert isinstance(documentation, ast.Expr)
         for statement in statements:
-            Handler(defined).visit(statement)
+            Handler(defined, lists).visit(statement)
         check_order(statements, False)
         assert isinstance(statements[-1], ast.Return)
 

@@ -1,0 +1,131 @@
+"""Specs with lists, nested values and unions on the simulator and on processes."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from typing import Any
+
+import pytest
+from accordant.pytest_plugin.fixtures import Runner
+from accordant_runtime.cluster import Cluster, Driver
+from accordant_runtime.cluster.control import Command, ControlServer, order
+from accordant_runtime.cluster.errors import ClusterFailure
+from accordant_runtime.host.application import RequestError
+
+from tests.compiling import ROOT
+from tests.runtime.building import module_path
+
+MIRROR = ROOT / "tests/cluster/mirror.accord"
+DATA = ROOT / "tests/emit/specs/data.accord"
+JOURNAL = ROOT / "tests/runtime/journal.accord"
+CONSTANTS = {"Node": {"seeds": [1, 2]}}
+
+
+def told(cluster: Driver, node: str) -> list[object]:
+    return [one.output for one in cluster.outputs if one.node == node]
+
+
+def test_a_follower_catches_up_after_both_are_killed(accordant: Runner) -> None:
+    async def body(cluster: Driver) -> None:
+        module: Any = cluster.module
+        commands = [f"c{number}" for number in range(130)]
+
+        async def caught_up(count: int) -> None:
+            while (await cluster.variables("f1"))["log"] != commands[:count]:
+                await cluster.sleep(0.05)
+
+        for command in commands[:5]:
+            assert await cluster.request("p1", module.Submit(command))
+        await caught_up(5)
+        await cluster.kill("f1")
+        for command in commands[5:]:
+            assert await cluster.request("p1", module.Submit(command))
+        await cluster.kill("p1")
+        await cluster.restart("f1")
+        await caught_up(5)
+        await cluster.restart("p1")
+        await caught_up(130)
+
+    accordant(module_path(MIRROR), body, nodes={"Primary": 1, "Follower": 1}, check=False)
+
+
+def test_nested_values_are_sent_and_survive_a_kill(accordant: Runner) -> None:
+    async def body(cluster: Driver) -> None:
+        m: Any = cluster.module
+        for request in (
+            m.Append([m.Entry(2**70, {"x", ("y", 1)}, None), m.Entry(1, set(), b"z")]),
+            m.Rotate(),
+            m.Load({"k": {1}}, {"k": {2: True}}, {"k": [3, 3]}),
+            m.Merge({"n2": 4}),
+            m.Stock("k", 5),
+            m.Group({1, 2}, (3, [m.Colour.RED])),
+            m.Apply(m.Batch(["k", "j"])),
+        ):
+            assert await cluster.request("n1", request)
+        before = await cluster.variables("n1")
+        await cluster.kill("n1")
+        await cluster.restart("n1")
+        after = await cluster.variables("n1")
+        for variables in before, after:
+            del variables["seen"]  # volatile
+            for name in "groups", "clock":
+                variables[name].sort()
+        assert after == before
+        while m.Learned(2, same=False, extends=True) not in told(cluster, "n2"):
+            await cluster.request("n1", m.Share("n2"))
+            await cluster.sleep(0.05)
+
+    accordant(module_path(DATA), body, nodes=2, constants=CONSTANTS, check=False)
+
+
+def test_requests_from_the_command_line(tmp_path: Path) -> None:
+    async def body() -> None:
+        async with Cluster(module_path(DATA), 1, data=tmp_path, constants=CONSTANTS) as cluster:
+            server = ControlServer(cluster)
+            await server.open()
+
+            async def request(name: str, value: object) -> Any:
+                command = Command("request", ["n1"], {name: [value]})
+                return await asyncio.to_thread(order, tmp_path, command)
+
+            nested: list[object] = []
+            for depth in range(1, 401):
+                nested = [nested]
+                if depth in (40, 400):
+                    with pytest.raises(ClusterFailure, match="nested deeper"):
+                        await request("Apply", {"Get": [nested]})
+            assert (await request("Apply", {"Put": ["k", 1]}))["taken"]
+            assert (await request("Merge", {"n1": 7}))["taken"]
+            variables = await cluster.variables("n1")
+            assert (variables["last"], variables["clock"]) == ({"Put": ["k", 1]}, [["n1", 8]])
+            await server.close()
+
+    asyncio.run(body())
+
+
+@pytest.mark.slow
+def test_a_long_list_survives_a_kill_and_oversized_values_stop_nothing(tmp_path: Path) -> None:
+    async def body() -> None:
+        async with Cluster(module_path(JOURNAL), 2, data=tmp_path, trace=False) as cluster:
+            m: Any = cluster.module
+
+            async def share(length: int) -> None:
+                while m.Received(length) not in told(cluster, "n2"):
+                    await cluster.request("n1", m.Share("n2"))
+                    await cluster.sleep(0.3)
+
+            with pytest.raises(RequestError, match="more than 131072 values"):
+                await cluster.request("n1", m.Extend([0] * 200_000))
+            assert await cluster.request("n1", m.Extend(list(range(100_000))))
+            assert await cluster.request("n1", m.Keep(5, -5))
+            await cluster.kill("n1")
+            await cluster.restart("n1")
+            assert (await cluster.variables("n1"))["log"] == list(range(5, 99_995))
+            await share(99_990)  # larger than a frame
+            assert await cluster.request("n1", m.Flood("n2"))  # larger than a message: lost
+            assert await cluster.request("n1", m.Keep(0, 3))
+            await share(3)
+            assert set(told(cluster, "n2")) == {m.Received(99_990), m.Received(3)}
+
+    asyncio.run(body())
