@@ -22,14 +22,15 @@
               (regexp-opt '("protocol" "opaque" "ordered" "counter" "enum" "record" "message" "request"
                             "output" "ask" "parameter" "quorum" "fact" "definition" "ghost" "safety"
                             "invariant" "possible" "eventually" "role" "scenario" "state" "timer"
-                            "assume" "function" "procedure" "import")
+                            "assume" "function" "procedure" "import" "union")
                           'symbols)
               "\\s-+\\(\\sw\\(?:\\sw\\|\\s_\\)*\\)")
      (1 font-lock-keyword-face) (2 font-lock-function-name-face))
     (,(regexp-opt '("on" "when" "where" "from" "to" "if" "elif" "else" "for" "let" "clear" "send" "reply"
                     "broadcast" "become" "output" "pick" "arm" "disarm" "require" "assert" "assume" "ask" "unreachable"
                     "durable" "const" "ghost" "forall" "exists" "and" "or" "not" "implies" "iff" "in" "is"
-                    "includes" "sent" "requested" "some" "with" "expect" "request" "timeout" "leads" "idle" "volatile")
+                    "includes" "sent" "requested" "some" "with" "expect" "request" "timeout" "leads" "idle" "volatile"
+                    "match" "case" "pass")
                   'symbols)
      . font-lock-keyword-face)
     (,(regexp-opt '("true" "false" "none" "zero" "self") 'symbols) . font-lock-constant-face)

@@ -9,7 +9,7 @@ from tests.emit.building import compiled_text
 
 
 def test_a_counter_that_is_kept_on_several_nodes() -> None:
-    """See `errors/totals.accord` for what is told to whoever sends whole maps and adds counters."""
+    """See `errors/totals.accord` for what is told to whoever adds counters."""
     protocol = compiled_text(
         """protocol GCounter
 counter Count
@@ -76,14 +76,14 @@ ROLE = """role R:
             f"{ROLE}    first: N\n    on start: first := zero.next\n",
         ),
         (
-            "record Pod(node: option R, up: bool)\nmessage M(pod: Pod)\nrole R\n",
-            "`node: option R, up: bool`",
-            "message M(node: option R, up: bool)\nrole R\n",
+            "message M(health: map R to H)\nrole R\n",
+            "`map R to option H`",
+            "message M(health: map R to option H)\nrole R\n",
         ),
         (
-            f"{ROLE}    on request Go(a, _) when a > max(s): s += a\n",
-            "add `default=…`",
-            f"{ROLE}    on request Go(a, _) when a > max(s, default=0): s += a\n",
+            f"{ROLE}    on request Go(a, _) when a > max(s, key=lambda e: e): s += a\n",
+            "`max(x.f for x in s)`",
+            f"{ROLE}    on request Go(a, _) when a > max(e for e in s): s += a\n",
         ),
         (
             f"{ROLE}    on start when forall r: R: m[r]: x := 1\n",

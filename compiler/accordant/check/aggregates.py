@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from msgspec.structs import replace
+
 from accordant.check import checked, counts, extremes, formulas, generators, integers, lists
 from accordant.check.mode import Mode
 from accordant.check.suggestions import suggest
@@ -46,7 +48,16 @@ def call(
             return place.infer(tree.SetExpression((), node.span), hint)
         case "set", (argument,):
             return _as_set(place, argument, node.span)
-        case "any" | "all", (tree.ListBuilder(generator=generator),):
+        case "list", (argument,) if isinstance(place.glance(argument), checked.Interval):
+            numbers = place.infer(argument)
+            each = place.scope.anonymous("number", INT, node.span)
+            source, number = checked.Range(each, None, numbers), checked.Local(each, node.span)
+            return checked.ListOf(ListType(INT), source, None, number, node.span)
+        case "min" | "max", (tree.ListBuilder(generator=generator), *rest) if len(rest) == sum(
+            isinstance(part, tree.BinaryExpression) and part.operator == "=" for part in rest
+        ):
+            return extremes.call(place, replace(node, arguments=(generator, *rest)), hint)
+        case "any" | "all" | "sum", (tree.ListBuilder(generator=generator),):
             return aggregate(
                 place, tree.AggregateExpression(node.function, generator, node.span), hint
             )

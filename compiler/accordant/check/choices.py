@@ -13,7 +13,7 @@ from __future__ import annotations
 from typing import assert_never
 
 from accordant.check import checked, walk
-from accordant.check.extremes import commits
+from accordant.check.extremes import chooses
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 
 
@@ -32,7 +32,7 @@ def check_choices(
     for expression in expressions:
         for part in walk.everything(expression):
             if isinstance(part, checked.AskValue):
-                if part.question.name in first:
+                if first.get(part.question.name, part.span) != part.span:  # `abs` repeats a node
                     diagnostics.error(
                         Code.DUPLICATE_CHOICE,
                         f"`{part.question.name}` is asked a second time in this handler",
@@ -49,15 +49,15 @@ def _block(
     """Check a block; `effect` is an effect before it. Return an effect before its end."""
     for statement in body:
         if effect is None:
-            effect = next(filter(None, map(commits, walk.own_expressions(statement))), None)
+            effect = next(filter(None, map(chooses, walk.own_expressions(statement))), None)
         if effect is not None:
             for choice, what in _choices(statement):
                 diagnostics.error(
                     Code.CHOICE_AFTER_EFFECT,
                     f"{what} comes after the handler's first effect",
                     choice,
-                    "`min` or `max` of a set counts as one, unless it has a `default` and no "
-                    "`key`; to get the element itself, write `max(s, key=lambda x: …)`"
+                    "`max(…, key=…)` and `min(…, key=…)` count as one, since keys may tie: move "
+                    "this above it, or test the result in an `if`"
                     if effect.text.startswith(("min(", "max("))
                     else "move it above all assignments, sends and assertions; a condition there "
                     "reads the old values",

@@ -210,7 +210,12 @@ def gather(protocol: tree.Protocol, diagnostics: Diagnostics) -> Declarations:
         match declaration:
             case tree.EnumDeclaration(members=members) | tree.UnionDeclaration(members=members):
                 cases = declaration.cases if isinstance(declaration, tree.UnionDeclaration) else ()
-                distinct(members, "case" if cases else "member", diagnostics)
+                stray = [case.name for case in cases if case.name.text == "case"]
+                for word in stray:
+                    message, help_ = "`case` belongs in a `match`", "list the cases by name alone"
+                    diagnostics.error(Code.RESERVED_NAME, message, word.span, help_)
+                named = (member for member in members if member not in stray)
+                distinct(named, "case" if cases else "member", diagnostics)
                 for case in cases:
                     _refuse_reserved(case.name, _ALWAYS_RESERVED, diagnostics)
                     distinct((f.name for f in case.fields), "field", diagnostics)

@@ -10,7 +10,7 @@ Where an expression stands decides what it may do: see `mode`.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import assert_never
+from typing import Final, assert_never
 
 from accordant.check import (
     access,
@@ -49,6 +49,12 @@ from accordant.check.types import (
 )
 from accordant.diagnostics import Code, Label
 from accordant.syntax import tree
+
+_EMPTY: Final[dict[type, str]] = {
+    ListType: "write `[]`",
+    SetType: "write `{}`",
+    MapType: "write `{}`",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -281,6 +287,8 @@ class Expressions(Surroundings):
                     node.span,
                     f"a set of nodes is tested with `… includes {name}`"
                     if isinstance(declaration, tree.QuorumDeclaration)
+                    else f"write a case by its name alone, such as `{declaration.members[0].text}`"
+                    if isinstance(declaration, tree.UnionDeclaration)
                     else None,
                     (Label(declaration.name.span, "declared here"),),
                 )
@@ -363,6 +371,7 @@ class Expressions(Surroundings):
                 Code.TYPE_MISMATCH,
                 f"this should be of type {hint}, but {what} is {category}",
                 node.span,
+                _EMPTY.get(type(hint)) if category.startswith("an empty") else None,
             )
         return self.error(
             Code.CANNOT_INFER_TYPE,

@@ -133,15 +133,16 @@ def within(node: checked.Expression) -> Iterator[checked.Best]:
 
 
 def commits(node: checked.Expression) -> Span | None:
-    """Return a `min` or `max` that may be evaluated only in a step that is taken.
-
-    So it is if the set may be empty, since obligations are proved for such steps only; and if keys
-    may tie, since code does not backtrack.
-    """
+    """Return a `min` or `max` that has a proof obligation, or chooses among equal keys."""
     for best in within(node):
         if best.key is not None or (best.default is None and not _has_elements(best.set)):
             return best.span
     return None
+
+
+def chooses(node: checked.Expression) -> Span | None:
+    """Return a `min` or `max` with a `key`: keys may tie, and code does not backtrack."""
+    return next((best.span for best in within(node) if best.key is not None), None)
 
 
 def _has_elements(set_: checked.Expression) -> bool:
@@ -164,12 +165,12 @@ def check_extremes(
     guard: checked.Expression | None, body: tuple[checked.Statement, ...], diagnostics: Diagnostics
 ) -> None:
     """Report each `min` and `max` of a set that is computed many times, or too early."""
-    if guard is not None and (early := commits(guard)) is not None:
+    if guard is not None and (early := chooses(guard)) is not None:
         diagnostics.error(
             Code.CHOICE_AFTER_EFFECT,
-            "a guard can take `min` or `max` of a set only with a `default`, and without a `key`",
+            "a guard can't take `min` or `max` with a `key`",
             early,
-            "add `default=…`, or move it into an `if` in the body",
+            "compare the keys themselves, `max(x.f for x in s)`, or move it into the body",
         )
     once = [] if guard is None else [guard]
     repeated: list[checked.Expression] = []
@@ -202,5 +203,6 @@ def check_extremes(
             f"`{best.kind}` of a set can't be computed in a loop, a generator, a `where` or the "
             "argument of a function",
             best.span,
-            "compute it first, with `let`",
+            "compute it first, with `let`; to find the element with the greatest key, write "
+            "`let best = max(s, key=lambda x: …)`",
         )

@@ -12,6 +12,7 @@ therefore can't become part of another value.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from itertools import product
 from typing import Final, TypeAlias
 
 from accordant.check import checked, walk
@@ -406,6 +407,7 @@ class _Analysis:
     def _bounded(self, literals: list[_Literal], free: _Names) -> _Names:
         """Return what stays free if comparisons bound some integers from both sides."""
         lower, upper = set[int](), set[int]()
+        chained: list[tuple[int, int]] = []  # as `i` and `j` in `0 <= i < j < n`
         for node, truth in literals:
             if (
                 isinstance(node, checked.Compare)
@@ -419,6 +421,10 @@ class _Analysis:
                     lower |= self._shifted(large, free)
                 if self._has_few_values(large, free):
                     upper |= self._shifted(small, free)
+                chained += product(self._shifted(small, free), self._shifted(large, free))
+        for _ in chained:
+            lower |= {high for low, high in chained if low in lower}
+            upper |= {low for low, high in chained if high in upper}
         return free - (lower & upper)
 
     def _shifted(self, node: checked.Expression, free: _Names) -> _Names:

@@ -93,7 +93,7 @@ def list_of(
             Code.UNSUPPORTED_TYPE,
             "a list is built from a list or a `range`, and this has no order",
             generator.binders[0].span,
-            f"build a set instead: `{{{generator.span.text}}}`",
+            f"build a set, `{{{generator.span.text}}}`, or count with `sum(1 for …)`",
         )
     return checked.ListOf(ListType(element.type), each, where, element, span)
 

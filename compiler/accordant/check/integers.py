@@ -38,6 +38,9 @@ def negated(number: checked.Expression, node: tree.Expression) -> checked.Expres
 
 def product(place: Surroundings, node: tree.BinaryExpression) -> checked.Expression:
     """Return `a * b`, `a // b` or `a % b`."""
+    if node.operator == "*" and isinstance(node.left, tree.ListExpression):
+        help_ = f"write `[{node.left.span.text[1:-1]} for _ in range({node.right.span.text})]`"
+        return place.error(Code.TYPE_MISMATCH, "there is no `*` for lists", node.span, help_)
     left, right = place.check(node.left, INT), place.check(node.right, INT)
     if broken(left.type) or broken(right.type):
         return failure(node.span)

@@ -86,7 +86,12 @@ def matched(
         case _:
             help_ = None
             if isinstance(type_, OptionType):
-                help_ = f"it is an option: write `some {span.text}`"
+                meant = (
+                    _parts(pattern)[0].span
+                    if span.text.startswith("Some(") and _parts(pattern)
+                    else span
+                )
+                help_ = f"it is an option: write `some {meant.text}`"
             message = f"`{span.text}` can't match a value of type {type_}"
             place.error(Code.BAD_PATTERN, message, span, help_)
             return _failed(place, _parts(pattern))
@@ -109,6 +114,8 @@ def _name(
     place: Surroundings, value: checked.Expression, name: tree.Name
 ) -> list[checked.Expression]:
     type_, text = value.type, name.text
+    if isinstance(type_, EnumType | UnionType):  # for completion
+        place.symbols.declarations.uses.unknown(name, _alternatives(type_))
     if isinstance(type_, UnionType) and names_case(text, type_):
         return _case(place, value, name, None, name.span)
     if isinstance(type_, EnumType) and text in type_.members:
@@ -133,10 +140,14 @@ def _name(
     return []
 
 
+def _alternatives(type_: EnumType | UnionType) -> Sequence[str]:
+    return type_.members if isinstance(type_, EnumType) else [case.name for case in type_.cases]
+
+
 def unknown(place: Surroundings, name: tree.Name, type_: EnumType | UnionType) -> None:
     """Report a name that is no member of an enum, or no case of a union."""
     noun = "value" if isinstance(type_, EnumType) else "case"
-    known = type_.members if isinstance(type_, EnumType) else [case.name for case in type_.cases]
+    known = _alternatives(type_)
     place.symbols.declarations.uses.unknown(name, known)
     place.error(
         Code.UNKNOWN_NAME,

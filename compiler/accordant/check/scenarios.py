@@ -14,6 +14,7 @@ from accordant.check.expressions import Expressions
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.neighbours import check_formula_counting
+from accordant.check.patterns import case_named
 from accordant.check.suggestions import listing, suggest_or_list
 from accordant.check.symbols import Symbols
 from accordant.check.traffic import handlers
@@ -25,7 +26,8 @@ from accordant.check.types import (
     RoleType,
     TupleType,
     Type,
-    is_flat,
+    UnionType,
+    has_collection,
 )
 from accordant.check.walk import everything
 from accordant.diagnostics import Code, Label, Span
@@ -333,6 +335,16 @@ class _ScenarioCheck:
                 types = (field_type for _, field_type in type_.fields)
                 inner = tuple(self._value(p, t) for p, t in zip(parts, types, strict=True))
                 return checked.RecordValue(type_, inner, node.span)
+            case tree.CallExpression(function=name, arguments=parts, node=None) if (
+                isinstance(type_, UnionType)
+                and (case := case_named(type_, name.text)) is not None
+                and len(parts) == len(case.fields)
+            ):
+                self.symbols.declarations.note_part(name, type_.name)
+                inner = tuple(
+                    self._value(p, t) for p, (_, t) in zip(parts, case.fields, strict=True)
+                )
+                return checked.UnionValue(type_, case, inner, node.span)
             case (
                 tree.NameExpression()
                 | tree.NoneLiteral()
@@ -355,7 +367,9 @@ class _ScenarioCheck:
         """Return a literal, a constant or a known name, if the model has a term for it."""
         value = self.place.check(node, type_)
         inner = value.content if isinstance(value, checked.SomeValue) else value
-        plain = isinstance(inner, checked.Local | checked.NoneValue) or is_flat(inner.type)
+        plain = isinstance(inner, checked.Local | checked.NoneValue) or not has_collection(
+            inner.type
+        )
         if plain and not any(isinstance(part, checked.Neighbour) for part in everything(value)):
             return value
         return self.place.error(

@@ -22,6 +22,7 @@ FUNCTIONS: Final = {
     "head": "write `xs[0]`",
     "tail": "write `xs[1:]`",
     "append": "write `xs + [x]`",
+    "isinstance": "test the case of a union with `e is Case`",
     "prefix": "write `is_prefix(xs, ys)`",
 }
 

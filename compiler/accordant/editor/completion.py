@@ -33,6 +33,8 @@ _KINDS: Final = {
     Kind.ENUM: types.CompletionItemKind.Enum,
     Kind.MEMBER: types.CompletionItemKind.EnumMember,
     Kind.RECORD: types.CompletionItemKind.Struct,
+    Kind.UNION: types.CompletionItemKind.Enum,
+    Kind.CASE: types.CompletionItemKind.EnumMember,
     Kind.FIELD: types.CompletionItemKind.Field,
     Kind.MESSAGE: types.CompletionItemKind.Event,
     Kind.REQUEST: types.CompletionItemKind.Event,
@@ -143,5 +145,7 @@ def _item(name: str, named: list[Entity], wanted: Type | None) -> types.Completi
 
 def _fits(entity: Entity, wanted: Type | None) -> bool:
     """Whether something is declared with the type that is wanted."""
+    if entity.kind is Kind.CASE:
+        return entity.within == str(wanted)
     _, _, type_ = entity.text.partition(f"{entity.name}: ")
     return wanted is not None and type_.partition(" = ")[0] == str(wanted)

@@ -30,6 +30,8 @@ class Kind(StrEnum):
     ENUM = "enum"
     MEMBER = "enum value"
     RECORD = "record"
+    UNION = "union"
+    CASE = "case"
     FIELD = "field"
     MESSAGE = "message"
     REQUEST = "request"
@@ -133,6 +135,12 @@ def _of(declaration: tree.Declaration) -> Iterator[Entity]:
         case tree.RecordDeclaration(name=name, fields=fields):
             yield _entity(declaration, Kind.RECORD, f"record {name.text}{_fields(fields)}")
             yield from _parts(fields, name.text)
+        case tree.UnionDeclaration(name=name, cases=cases):
+            written = [f"{case.name.text}{_fields(case.fields)}" for case in cases]
+            yield _entity(declaration, Kind.UNION, f"union {name.text}: {', '.join(written)}")
+            for case, text in zip(cases, written, strict=True):
+                yield _entity(case, Kind.CASE, f"{text}: {name.text}", name.text)
+                yield from _parts(case.fields, case.name.text)
         case tree.SignatureDeclaration(kind=kind, name=name, fields=fields, result=result):
             answer = "" if result is None else f": {result.span.text}"
             yield _entity(

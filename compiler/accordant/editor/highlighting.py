@@ -20,6 +20,8 @@ _KINDS: Final = {
     Kind.ENUM: _Type.Enum,
     Kind.MEMBER: _Type.EnumMember,
     Kind.RECORD: _Type.Struct,
+    Kind.UNION: _Type.Enum,
+    Kind.CASE: _Type.EnumMember,
     Kind.FIELD: _Type.Parameter,
     Kind.MESSAGE: _Type.Event,
     Kind.REQUEST: _Type.Event,

@@ -42,6 +42,8 @@ def _kind(
             return types.SymbolKind.Enum, "enum"
         case tree.RecordDeclaration():
             return types.SymbolKind.Struct, "record"
+        case tree.UnionDeclaration():
+            return types.SymbolKind.Enum, "union"
         case tree.SignatureDeclaration(kind=kind):
             return types.SymbolKind.Event, kind
         case tree.ParameterDeclaration():

@@ -51,7 +51,7 @@ _OTHERS = {
 
 _EXPRESSION = frozenset(
     words(
-        "NAME INT TRUE FALSE NONE LPAR LBRACE _COMPREHENSION SOME NOT MINUS FORALL EXISTS ASK "
+        "NAME INT TRUE FALSE NONE LPAR LSQB LBRACE _COMPREHENSION SOME NOT MINUS FORALL EXISTS ASK "
         "TOTAL SENT REQUESTED OUTPUT _LAMBDA"
     )
 )
@@ -82,8 +82,13 @@ _GROUPS: tuple[tuple[frozenset[str], frozenset[str], str], ...] = (
     ),
     (frozenset({"TRUE", "NONE", "LPAR"}), _EXPRESSION, "an expression"),
     (
+        frozenset({"NAME", "NONE", "SOME"}),
+        frozenset({"NAME", "NONE", "SOME", "LPAR"}),
+        "a pattern",
+    ),
+    (
         frozenset({"OPTION", "SET", "MAP"}),
-        frozenset({"NAME", "OPTION", "SET", "MAP", "LPAR"}),
+        frozenset({"NAME", "OPTION", "SET", "LIST", "MAP", "LPAR"}),
         "a type",
     ),
     (

@@ -4,8 +4,10 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Sequence
-from typing import TypeAlias, TypeVar
+from collections.abc import Iterator, Sequence
+from functools import reduce
+from itertools import pairwise
+from typing import NamedTuple, TypeAlias, TypeVar, cast
 
 from lark import Token, v_args
 from lark.tree import Meta
@@ -41,6 +43,29 @@ def present(parts: Sequence[Node | None]) -> tuple[Node, ...]:
     return tuple(part for part in parts if part is not None)
 
 
+class _Shared(NamedTuple):
+    """`a, b in s`, which is a pair in a generator (as in Python) and two elements elsewhere."""
+
+    patterns: tuple[tree.NamePattern, ...]
+    domain: tree.Expression
+    span: Span
+
+
+def _binders(parts: Sequence[object], *, unpack: bool) -> Iterator[tree.Binder | tree.SetBinder]:
+    for part in parts:
+        if isinstance(part, tree.Binder | tree.SetBinder):
+            yield part
+        elif isinstance(part, _Shared):
+            patterns, domain, span = part
+            if unpack or (
+                isinstance(domain, tree.CallExpression) and domain.function.text == "enumerate"
+            ):
+                whole = tree.TuplePattern(patterns, patterns[0].span.to(patterns[-1].span))
+                yield tree.SetBinder(whole, domain, span)
+            else:
+                yield from (tree.SetBinder(pattern, domain, span) for pattern in patterns)
+
+
 def _wildcards(arguments: Sequence[tree.Expression]) -> tuple[tree.Expression | None, ...]:
     return tuple(
         None if isinstance(a, tree.NameExpression) and a.name.text == "_" else a for a in arguments
@@ -71,20 +96,14 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
             str(operator), left, right, self._span(operator), self._span(meta)
         )
 
-    def chain(
-        self,
-        meta: Meta,
-        low: tree.Expression,
-        first: Token,
-        middle: tree.Expression,
-        second: Token,
-        high: tree.Expression,
-    ) -> tree.BinaryExpression:
-        left, right = (
+    def chain(self, meta: Meta, *parts: tree.Expression | Token) -> tree.BinaryExpression:
+        operands = pairwise(part for part in parts if not isinstance(part, Token))
+        links = (
             tree.BinaryExpression(str(operator), a, b, self._span(operator), a.span.to(b.span))
-            for a, operator, b in ((low, first, middle), (middle, second, high))
+            for (a, b), operator in zip(operands, cast("Sequence[Token]", parts[1::2]), strict=True)
         )
-        return tree.BinaryExpression("and", left, right, self._span(second), self._span(meta))
+        span = self._span(meta)
+        return reduce(lambda a, b: tree.BinaryExpression("and", a, b, b.operator_span, span), links)
 
     def not_in(
         self,
@@ -101,7 +120,7 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         return tree.UnaryExpression(str(operator), operand, self._span(meta))
 
     def quantifier(self, meta: Meta, kind: Token, *parts: object) -> tree.Quantifier:
-        binders = tuple(p for p in parts if isinstance(p, tree.Binder | tree.SetBinder))
+        binders = tuple(_binders(parts, unpack=False))
         body: tree.Expression = parts[-1]  # type: ignore[assignment]  # the grammar's order
         return tree.Quantifier(str(kind), binders, body, self._span(meta))
 
@@ -114,6 +133,16 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         self, meta: Meta, pattern: tree.Pattern, domain: tree.Expression
     ) -> tree.SetBinder:
         return tree.SetBinder(pattern, domain, self._span(meta))
+
+    def shared_binder(self, meta: Meta, *parts: tree.Name | tree.Expression) -> _Shared:
+        patterns = tuple(tree.NamePattern(p, p.span) for p in parts if isinstance(p, tree.Name))
+        return _Shared(patterns, cast("tree.Expression", parts[-1]), self._span(meta))
+
+    def is_not(
+        self, meta: Meta, subject: tree.Expression, word: Token, pattern: tree.Pattern
+    ) -> tree.UnaryExpression:
+        test = self.is_expression(meta, subject, pattern)
+        return tree.UnaryExpression("not", test, self._span(meta))
 
     def is_expression(
         self, meta: Meta, subject: tree.Expression, pattern: tree.Pattern
@@ -178,10 +207,10 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         self,
         meta: Meta,
         element: tree.Expression,
-        *parts: tree.Binder | tree.SetBinder | tree.Expression | None,
+        *parts: tree.Binder | tree.SetBinder | _Shared | tree.Expression | None,
     ) -> tree.Generator:
-        binders = tuple(p for p in parts if isinstance(p, tree.Binder | tree.SetBinder))
-        condition = None if isinstance(parts[-1], tree.Binder | tree.SetBinder) else parts[-1]
+        binders, last = tuple(_binders(parts, unpack=True)), parts[-1]
+        condition = None if isinstance(last, tree.Binder | tree.SetBinder | _Shared) else last
         return tree.Generator(element, binders, condition, self._span(meta))
 
     def aggregate(
@@ -243,7 +272,7 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         return tree.SetExpression(present(elements), self._span(meta))
 
     def comprehension(self, meta: Meta, *parts: object) -> tree.Comprehension:
-        binders = tuple(p for p in parts if isinstance(p, tree.Binder | tree.SetBinder))
+        binders = tuple(_binders(parts, unpack=False))
         condition: tree.Expression = parts[-1]  # type: ignore[assignment]  # the grammar's order
         return tree.Comprehension(binders, condition, self._span(meta))
 

@@ -13,6 +13,7 @@ _TYPES = {
     ),
     **dict.fromkeys(("dict", "dictionary", "hashmap"), "write `map K to V`"),
     **dict.fromkeys(("optional", "maybe"), "write `option T`"),
+    "tuple": "write `(T, U)`",
 }
 
 IMPORTS = (
@@ -49,8 +50,16 @@ def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | N
         return "a `case` has no guard: put an `if` in its body"
     if first.type == "CASE" and token.type in {"INT", "TRUE", "FALSE"}:
         return "`match` is for unions, enums and options: compare other values with `if`"
-    if "CASE" in kinds and first is token:
-        return "write `case PATTERN:`, or `case _:` for all other values"
+    if first.type == "UNION" and len(line) == 2:
+        return f"write `union {last}: A(field: T), B`"
+    if first.type == "UNION" and "COLON" in kinds:
+        return f"a field has a name and a type: `value: {last}`"
+    if first.type == "CASE" and token.type == "EQUAL":
+        return "a pattern lists the fields in order, without their names; `_` skips one"
+    if token.type == "DOT" and len(line) > 1 and line[-2].type in {"CASE", "IS"}:
+        return "write the name of a case or member without its type"
+    if last == "of" and len(line) > 1 and line[-2].type in {"LIST", "SET"}:
+        return f"write `{line[-2]} {token}`, without `of`"
     if first.type in {"SEND", "BROADCAST"} and "TO" in kinds:
         return f"write `{first} M(…) to {'n' if first.type == 'SEND' else 'ROLE'}`"
     if first.type == "FUNCTION" or (first == "function" and token.type == "NAME"):

@@ -152,6 +152,10 @@ def _report(
             kind, help = _FOREIGN.get(str(token)) or (None, _step(str(token), lines, span.source))
             if token == "->" and lines.line and str(lines.line[0]) in ("def", "function"):
                 kind, help = "COLON", FUNCTIONS
+            if token == "|" and lines.line and lines.line[0].type in {"UNION", "ENUM"}:
+                kind, help = "COMMA", "separate the alternatives with commas"
+            if token == "|" and lines.line and lines.line[0].type == "CASE":
+                help = "write a `case` for each alternative, or end with `case _:`"
             diagnostics.error(
                 Code.FOREIGN_OPERATOR, f"`{token}` is not an operator of the language", span, help
             )

@@ -182,6 +182,8 @@ def _colon(place: Place) -> Iterator[Repair]:
     """A colon is missing."""
     if not place.accepts("COLON") or place.token.type == "COLON" or _word_as_name(place):
         return
+    if place.token.type == "RSQB":  # `xs[]` lacks an index, not the colon of a slice
+        return
     first = place.line[0] if place.line else None
     what = f"`{first}`" if first is not None and first.type in WORD_TYPES else "this"
     colon = place.make("COLON", ":")
@@ -493,6 +495,10 @@ def _advice(token: Token, line: list[Token], kinds: list[str], after: str) -> st
     if "QUOTIENT" in {token.type, *(t.type for t in line)}:
         return "a comment begins with `#`"
     if not line:
+        if "CASE" in kinds:
+            return "write `case PATTERN:`, or `case _:` for all other values"
+        if token.type == "CASE":
+            return "a `case` is indented under its `match`"
         if token.type == "NAME" and after in {"ASSIGN", "ADD", "REMOVE"}:
             return "a statement belongs in the body of a handler"
         misplaced = _misplaced(token)
@@ -506,10 +512,8 @@ def _advice(token: Token, line: list[Token], kinds: list[str], after: str) -> st
         return DELAYS
     if token.type in {"ASSIGN", "ADD", "REMOVE"} and len(line) == 1:
         return "a statement belongs in the body of a handler"
-    if token.type == "NOT" and line[-1].type == "IS":
-        return "write `not (… is …)`"
     if token.type in _COMPARISONS and kinds_before & _COMPARISONS:
-        return "comparisons do not chain: join two of them with `and`"
+        return "only `<`, `<=`, `>` and `>=` chain: join other comparisons with `and`"
     if token.type in RESERVED_TYPES and "NAME" in kinds:
         return f"`{token}` is a reserved word; choose another name"
     if token.type == "DOT" and kinds_before & {"FORALL", "EXISTS"}:
