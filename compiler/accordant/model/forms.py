@@ -321,6 +321,9 @@ def _push(universal: bool, variables: Sequence[Var], body: Term) -> Term:
         return _push(universal, variables, miniscope(solved))
     operands = [(operand, free_variables(operand)) for operand in body.operands]
     pending = [v for v in variables if any(v in free for _, free in operands)]
+    # The flags of a wide atom stay together, so that matching the atom gives them all at once.
+    flags = _in_wide_atoms(body) if any(v.sort == BOOL for v in pending) else set()
+    kept, pending = [v for v in pending if v in flags], [v for v in pending if v not in flags]
     # The variable that reaches the fewest operands goes in first: so each goes as far as it can.
     while pending:
         pending.sort(key=lambda v: sum(v in free for _, free in operands))
@@ -333,7 +336,7 @@ def _push(universal: bool, variables: Sequence[Var], body: Term) -> Term:
         inner = _push(universal, (variable,), join(touched))
         operands = [*rest, (inner, free_variables(inner))]
     whole = join([operand for operand, _ in operands])
-    return quantify(pending, whole) if pending else whole
+    return quantify((*pending, *kept), whole) if pending or kept else whole
 
 
 def one_point(universal: bool, variables: Sequence[Var], body: Term) -> Term:
