@@ -1,6 +1,6 @@
 """Every interpreter of terms agrees with the reference evaluator on random formulas.
 
-To cover a new term class, draw it in `IntegerTerms`: a test here fails until it is drawn. To cover
+To cover a new term class, draw it in `CollectionTerms`: a test here fails until then. To cover
 a new sort, add it, with some symbols, to `tests.finite.vocabulary` and to `MODEL`. To cover a new
 interpreter, add a function to `INTERPRETERS`. `prove.counting` reads only facts about quorums, and
 is checked in `tests/prove/test_facts.py`.
@@ -17,7 +17,8 @@ from typing import get_args
 import pytest
 import z3
 from accordant.deadline import Deadline
-from accordant.finite.compiled import compile_formula
+from accordant.finite.bounds import Span, spans
+from accordant.finite.compiled import compile_formula, known_sizes
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.integers import OTHER, lookup
 from accordant.finite.structure import Structure, Value
@@ -41,6 +42,9 @@ from accordant.model.term import (
     Apply,
     Element,
     Equal,
+    Function,
+    Number,
+    Operation,
     Quantified,
     Sort,
     Symbol,
@@ -69,7 +73,8 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 from pysat.solvers import Solver
 
-from tests.finite import integer_vocabulary, vocabulary
+from tests.finite import collection_vocabulary, integer_vocabulary, vocabulary
+from tests.finite.collection_vocabulary import DECLARED, CollectionTerms
 from tests.finite.integer_vocabulary import IntegerTerms
 from tests.finite.vocabulary import NODE, SORTS, RandomTerms
 from tests.prove.graphs import MODEL
@@ -77,18 +82,21 @@ from tests.thorough import examples
 
 
 def _nested_integers(term: Term) -> int:
-    own = sum(variable.sort == INT for variable in getattr(term, "variables", ()))
+    own = sum(variable.sort in (INT, *DECLARED) for variable in getattr(term, "variables", ()))
     return own + max(map(_nested_integers, children(term)), default=0)
 
 
 class Case:
     """Formulas over `variables`, which have `values`, and states of one instance."""
 
-    def __init__(self, seed: int, depth: int, integers: bool = False) -> None:
+    def __init__(self, seed: int, depth: int, integers: bool = False, lists: bool = False) -> None:
         rng = Random(seed)
         words = integer_vocabulary if integers else vocabulary
         self.model = integer_vocabulary.MODEL if integers else MODEL
         terms = IntegerTerms(rng) if integers else RandomTerms(rng)
+        if lists:
+            words, terms = collection_vocabulary, CollectionTerms(rng)
+            self.model = words.MODEL
         self.variables = words.parameters(rng)
         self.formulas = [terms.formula(depth, self.variables) for _ in range(5)]
         self.formulas.append(terms.join(self.variables))
@@ -137,7 +145,8 @@ def reference(case: Case) -> Iterator[Value]:
 
 
 def python(case: Case) -> Iterator[Value]:
-    compiled = [compile_formula(formula, case.variables) for formula in case.formulas]
+    sizes = known_sizes(case.model)
+    compiled = [compile_formula(formula, case.variables, sizes=sizes) for formula in case.formulas]
     assert [one.footprint for one in compiled] == [*map(symbols_of, case.formulas)]
     for state, one in product(case.states, compiled):
         yield one(state, *case.values.values())
@@ -317,6 +326,9 @@ INTERPRETERS = {
 WITH_INTEGERS = {python: 150, native: 8, circuit_with_integers: 20}
 """The same for formulas with integers."""
 
+WITH_LISTS = {python: 60, native: 3}
+"""The same for formulas with lists and maps."""
+
 
 @pytest.mark.parametrize("interpreter", INTERPRETERS)
 def test_it_agrees_with_the_reference_evaluator(interpreter) -> None:
@@ -328,11 +340,32 @@ def test_it_agrees_on_integers(interpreter) -> None:
     _compare(interpreter, WITH_INTEGERS[interpreter], integers=True)
 
 
-def _compare(interpreter, cases: int, integers: bool) -> None:
+@pytest.mark.parametrize("interpreter", WITH_LISTS)
+def test_it_agrees_on_lists_and_maps(interpreter) -> None:
+    _compare(interpreter, WITH_LISTS[interpreter], integers=True, lists=True)
+
+
+def test_the_guards_give_every_value_that_matters(monkeypatch) -> None:
+    """All interpreters rely on `spans`. Here the reference tries a wide interval in their place."""
+    wide = [Span(Number(-20), Number(20))]
+    for seed in range(examples(40)):
+        case = Case(seed, 1, integers=True, lists=True)
+        case.formulas = [f for f in case.formulas if _nested_integers(f) <= 2]
+        case.states = case.states[:1]
+        expected = list(reference(case))
+        with monkeypatch.context() as patch:
+            patch.setattr(
+                "accordant.finite.evaluate.spans",
+                lambda variable, *rest: spans(variable, *rest) + wide * (variable.sort == INT),
+            )
+            assert list(reference(case)) == expected, seed
+
+
+def _compare(interpreter, cases: int, integers: bool, lists: bool = False) -> None:
     @settings(derandomize=True, deadline=None, max_examples=examples(cases))
     @given(seed=st.integers(0, 2**32))
     def check(seed: int) -> None:
-        case = Case(seed, 1 + seed % (2 if integers else 5), integers)
+        case = Case(seed, 1 + seed % (2 if integers else 5), integers, lists)
         questions = product(range(len(case.states)), case.formulas)
         answers = zip(questions, interpreter(case), reference(case), strict=True)
         for question, found, expected in answers:
@@ -342,11 +375,12 @@ def _compare(interpreter, cases: int, integers: bool) -> None:
 
 
 def test_the_formulas_have_every_term_class_and_sort() -> None:
-    cases = [Case(seed, 3, integers=True) for seed in range(5)]
+    cases = [Case(seed, 3, integers=True, lists=True) for seed in range(10)]
     drawn = [t for case in cases for one in case.formulas for t in subterms(one)]
     assert {type(term) for term in drawn} == set(get_args(Term))
+    assert {t.operator for t in drawn if isinstance(t, Operation)} == set(get_args(Function))
     assert (
         {term.sort for term in drawn}
-        == {*SORTS, INT}
+        == {*SORTS, INT, *DECLARED}
         == {BOOL, *(d.sort for d in cases[0].model.sorts)}
     )

@@ -24,7 +24,7 @@ from accordant.model.system import Model
 from accordant.model.term import INT
 from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import Ending, Exploration, ExploreOptions
-from accordant.modelcheck.scope import Scope, integer_name, is_single, sized_sorts
+from accordant.modelcheck.scope import Scope, integer_name, is_single, length_names, sized_sorts
 from accordant.native.engine import Progress
 from accordant.report.ci.outcome import Outcome
 from accordant.report.html.document import Part
@@ -37,12 +37,15 @@ _SECONDS = 60.0
 _RADIUS = 1000
 """The greatest radius of the integers: every input takes each of them."""
 
+_LENGTH = 100
+"""The greatest length that the lists of an instance may be given."""
+
 
 @dataclass(frozen=True)
 class Instance:
     """A finite instance: its reachable `states`, and how many are `distinct` up to symmetry.
 
-    It is `limited` if steps were left out that would store an integer outside its range.
+    It is `limited` if steps were left out that would store an integer or list outside its range.
     """
 
     sizes: Mapping[str, int]
@@ -138,7 +141,7 @@ def _result(one: Compiled, found: Exploration, sizes: Mapping[str, int]) -> Expl
     model, path = one.model, one.source.path
     growing = (
         not sizes
-        and bool(sized_sorts(model) or needs_range(model))
+        and bool(sized_sorts(model) or needs_range(model) or length_names(model))
         and found.ending != "interrupted"
     )
     complete = any(instance.complete and instance.states for instance in found.visited)
@@ -190,7 +193,8 @@ def instance_sizes(size: Mapping[str, int] | str | None, model: Model) -> dict[s
     """Return the sizes of roles and types, and the values of parameters, checked for a model."""
     known = [*sized_sorts(model), *(a.parameter for a in model.assumptions)]
     integers = [integer_name(model)] if needs_range(model) else []
-    known += integers
+    lengths = length_names(model)
+    known += [*integers, *lengths]
     sizes = calls.sizes_of("--size", size)
     for name, number in sizes.items():
         if name not in known:
@@ -203,4 +207,9 @@ def instance_sizes(size: Mapping[str, int] | str | None, model: Model) -> dict[s
             raise UsageError(f"--size: {name} is a `single` role, so it has one node")
         if number > _RADIUS and name in integers:
             raise UsageError(f"--size: {name} is at most {_RADIUS}")
-    return {INT.name if name in integers else name: number for name, number in sizes.items()}
+        if number > _LENGTH and name in lengths:
+            raise UsageError(f"--size: {name} is at most {_LENGTH}")
+    # The length of one sort of lists comes after that of all, and so replaces it.
+    given = {one: sizes[name] for name in lengths if name in sizes for one in lengths[name]}
+    others = {INT.name if n in integers else n: sizes[n] for n in sizes if n not in lengths}
+    return others | given

@@ -111,6 +111,16 @@ def interval(
     return next((s for s in found or () if s.free <= known and not s.conditions), None)
 
 
+def prefixed(variable: Var, formulas: Sequence[Term], known: Set[Var]) -> Term | None:
+    """Return a list of `known` variables of which one of `formulas` says `variable` is a prefix."""
+    for term in formulas:
+        if isinstance(term, Operation) and term.operator == "prefix":
+            part, whole = term.arguments
+            if part == variable and free_variables(whole) <= known:
+                return whole
+    return None
+
+
 class _Search:
     def __init__(self, variable: Var, known: Set[Var], computed: Set[Sort]) -> None:
         self._variable, self._known, self._computed = variable, known, computed
@@ -120,6 +130,8 @@ class _Search:
     ) -> Iterator[Span]:
         """Yield the spans for `formulas`, where `literals` and a case of each choice hold too."""
         more, further = _flattened(formulas)
+        if _conflict(more, literals):
+            return
         literals, choices = literals + more, choices + further
         found = self.between(literals, choices)
         if found is None:
@@ -193,7 +205,10 @@ class _Search:
                     if settled(right if left == variable else left):
                         return True
         return any(
-            all(self._is_listed(variable, *_flattened((case,)), seen) for case in cases)
+            all(
+                _conflict(more, literals) or self._is_listed(variable, more, further, seen)
+                for more, further in (_flattened((case,)) for case in cases)
+            )
             for cases in choices
         )
 
@@ -234,6 +249,10 @@ def _flattened(formulas: Iterable[Term]) -> tuple[list[Term], list[_Cases]]:
     return literals, choices
 
 
+def _conflict(literals: list[Term], others: list[Term]) -> bool:
+    return any(negation(literal) in others for literal in literals)
+
+
 def _either(test: Term, then: Term, otherwise: Term) -> _Cases:
     return And((test, then)), And((negation(test), otherwise))
 
@@ -257,15 +276,15 @@ def _solved(variable: Var, small: Term, large: Term) -> tuple[bool, Term] | None
     while not free_among((variable,), other):
         if side == variable:
             return upper, other
-        if type(side) is not Arithmetic or side.operator not in ("+", "-"):
+        if not isinstance(side, Arithmetic) or side.operator not in ("+", "-"):
             return None
-        if free_among((variable,), side.left):
-            inverse = arithmetic("-" if side.operator == "+" else "+", other, side.right)
-            side, other = side.left, inverse
-        elif side.operator == "+":
-            side, other = side.right, arithmetic("-", other, side.left)
+        adds, left, right = side.operator == "+", side.left, side.right
+        if free_among((variable,), left):
+            side, other = left, arithmetic("-" if adds else "+", other, right)
+        elif adds:
+            side, other = right, arithmetic("-", other, left)
         else:
-            side, other, upper = side.right, arithmetic("-", side.left, other), not upper
+            side, other, upper = right, arithmetic("-", left, other), not upper
     return None
 
 

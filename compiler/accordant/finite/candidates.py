@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence, Set
 from typing import Protocol, assert_never
 
-from accordant.finite.bounds import Span, interval, spans
+from accordant.finite.bounds import Span, interval, prefixed, spans
 from accordant.finite.integers import OTHER, sources
 from accordant.finite.operations import at, get, is_prefix, members, plus, prefixes, rank, sliced
 from accordant.model.term import INT, Operation, Sort, Symbol, Term, Var, free_variables
@@ -53,6 +53,8 @@ class Candidates:
         `terms` are the conjuncts that are still to be tested; sources may also be in those `read`.
         """
         program = self._program
+        if (whole := prefixed(variable, terms, bound)) is not None:
+            return f"{program.constant(prefixes)}({program.expression(whole)})"
         if variable in self.inputs and variable.sort != INT:
             return program.carrier(variable.sort)
         holding = [*terms, *([self.relevant[variable]] if variable in self.relevant else ())]

@@ -16,7 +16,14 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from accordant.finite.ranges import computed_sorts, sorts_inside
+from accordant.finite.ranges import (
+    Lists,
+    computed_sorts,
+    renewed,
+    sorts_inside,
+    stored_collections,
+    values_inside,
+)
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.system import Action, Forged, Model, Requested, TimedOut
 from accordant.model.term import (
@@ -224,7 +231,7 @@ def stored_integers(
 
 
 def with_own_integers(state: Structure) -> Structure:
-    """Return a state whose range of integers includes all that it stores."""
+    """Return a state whose ranges, of integers and of lists, include all that it stores."""
     if INT not in state.carriers:
         return state
     found = {value for value in state.carriers[INT] if isinstance(value, int)}
@@ -232,5 +239,12 @@ def with_own_integers(state: Structure) -> Structure:
         found.update(stored_integers(symbol, rows))
     for symbol, table in state.functions.items():
         found.update(stored_integers(symbol, table, table.values()))
-    carriers = {**state.carriers, INT: tuple(sorted(found))}
+    lengths: dict[Sort, int] = {}
+    for stored in stored_collections(state):
+        for sort, value in values_inside(state.carriers, *stored):
+            if sort == INT and isinstance(value, int):
+                found.add(value)
+            elif isinstance(state.carriers.get(sort), Lists) and isinstance(value, tuple):
+                lengths[sort] = max(len(value), lengths.get(sort, 0))
+    carriers = renewed({**state.carriers, INT: tuple(sorted(found))}, lengths)
     return Structure(carriers, state.relations, state.functions)

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from math import prod
 from typing import TypeAlias, Union, assert_never
 
-from accordant.finite.bounds import interval
+from accordant.finite.bounds import interval, prefixed
 from accordant.finite.counted import is_counted
 from accordant.finite.integers import is_keyed
 from accordant.finite.normal import Normalizer
@@ -287,13 +287,8 @@ class Planner:
     ) -> bool:
         """Whether a variable lies between known bounds, or is a prefix of a known list."""
         terms = [conjunct.term for conjunct in conjuncts]
-        return interval(variable, terms, bound, self.computed) is not None or any(
-            isinstance(term, Operation)
-            and term.operator == "prefix"
-            and term.arguments[0] == variable
-            and free_variables(term.arguments[1]) <= bound
-            for term in terms
-        )
+        span = interval(variable, terms, bound, self.computed)
+        return span is not None or prefixed(variable, terms, bound) is not None
 
     def _present(
         self, conjunct: Conjunct, unbound: Sequence[Var], bound: AbstractSet[Var]

@@ -87,9 +87,10 @@ def alike(one: Term, other: Term, names: Mapping[Var, Var] | None = None) -> boo
             return names.get(one, one) == other
         case (Truth(), _) | (Element(), _) | (Number(), _):
             return one == other
-        case (Quantified(), Quantified()) | (Sum(), Sum()) | (Join(), Join()):
+        case Quantified() | Sum() | Join(), Quantified() | Sum() | Join():
             sorts = [v.sort for v in one.variables], [v.sort for v in other.variables]
-            if getattr(one, "kind", "") != getattr(other, "kind", "") or sorts[0] != sorts[1]:
+            kinds = [getattr(binder, "kind", type(binder)) for binder in (one, other)]
+            if kinds[0] != kinds[1] or sorts[0] != sorts[1]:
                 return False
             renamed = {**names, **dict(zip(one.variables, other.variables, strict=True))}
             return alike(one.body, other.body, renamed)

@@ -12,13 +12,14 @@ from __future__ import annotations
 
 import sys
 from abc import abstractmethod
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import product
 from math import prod
 from typing import Any, Final, cast
 
-from accordant.finite.structure import Row, Value
+from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import Flat, Leaf, Product, leaves
 from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Model
@@ -79,6 +80,13 @@ def shape_size(shape: Flat, carriers: Carriers) -> int:
 def size_of(elements: Sequence[Value]) -> int:
     """Return the size of any carrier; `len` can't report more than a machine word."""
     return elements.size if isinstance(elements, Range) else len(elements)
+
+
+def each_row(*columns: Sequence[Value]) -> Iterator[Row]:
+    """Return `itertools.product` of some carriers, without copying a range."""
+    if not any(isinstance(column, Range) for column in columns):
+        return product(*columns)
+    return ((value, *rest) for value in columns[0] for rest in each_row(*columns[1:]))
 
 
 def _elements(carriers: Carriers, sort: Sort) -> Sequence[Value]:
@@ -156,6 +164,14 @@ class Range(Sequence[Value]):
         """How many values it has; `_COUNTLESS` if there are more."""
 
     @abstractmethod
+    def parts(self, value: Any) -> Iterator[tuple[Sort, Value]]:
+        """Yield each column of each element or entry of a value, with its sort."""
+
+    @abstractmethod
+    def mapped(self, value: Any, change: Callable[[Sort, Value], Value]) -> Value:
+        """Return a value with each of its `parts` changed."""
+
+    @abstractmethod
     def _value(self, place: int) -> Value: ...
 
     @abstractmethod
@@ -212,6 +228,15 @@ class Lists(Range):
     def size(self) -> int:
         """How many lists there are."""
         return min(sum(_power(self._rows.size, n) for n in range(self.longest + 1)), _COUNTLESS)
+
+    def parts(self, value: Any) -> Iterator[tuple[Sort, Value]]:
+        """See `Range`."""
+        sorts = leaves(self.element)
+        return (pair for row in value for pair in zip(sorts, row, strict=True))
+
+    def mapped(self, value: Any, change: Callable[[Sort, Value], Value]) -> Value:
+        """See `Range`."""
+        return tuple(tuple(map(change, leaves(self.element), row)) for row in value)
 
     def _value(self, place: int) -> Value:
         rows = []
@@ -276,6 +301,18 @@ class Maps(Range):
         """Return the entry for the key at a place and a digit other than 0."""
         return self._keys.row(key), self._values.row(digit - (digit <= self._default))
 
+    def parts(self, value: Any) -> Iterator[tuple[Sort, Value]]:
+        """See `Range`."""
+        sorts = (*leaves(self.key), *leaves(self.value or Product(())))
+        return (pair for key, row in value for pair in zip(sorts, key + row, strict=True))
+
+    def mapped(self, value: Any, change: Callable[[Sort, Value], Value]) -> Value:
+        """See `Range`."""
+        keys, values = leaves(self.key), leaves(self.value or Product(()))
+        return frozenset(
+            (tuple(map(change, keys, key)), tuple(map(change, values, row))) for key, row in value
+        )
+
     def _value(self, place: int) -> Value:
         found, key = [], 0
         while place:
@@ -324,6 +361,43 @@ def with_ranges(
         of(sort)
     # Structures are typed with tuples; a range does all that readers of a carrier ask of one.
     return cast(dict[Sort, tuple[Value, ...]], found)
+
+
+def renewed(carriers: Carriers, lengths: Mapping[Sort, int] = {}) -> dict[Sort, tuple[Value, ...]]:
+    """Return `carriers` whose ranges are over the others as they are now.
+
+    `lengths`: of list sorts whose range is to have lists of at least that length.
+    """
+
+    def of(sort: Sort) -> Sequence[Value]:
+        old = _elements(carriers, sort)
+        if not isinstance(old, Lists | Maps):
+            return old
+        new = replace(old, carriers=tuple((s, of(s)) for s, _ in old.carriers))
+        if isinstance(new, Lists):
+            return replace(new, longest=max(new.longest, lengths.get(sort, 0)))
+        return new
+
+    return cast(dict[Sort, tuple[Value, ...]], {sort: of(sort) for sort in carriers})
+
+
+def values_inside(carriers: Carriers, sort: Sort, value: Value) -> Iterator[tuple[Sort, Value]]:
+    """Yield a value and, if it is a list or map, those that it holds at any depth."""
+    yield sort, value
+    if isinstance(elements := carriers.get(sort), Range):
+        for part in elements.parts(value):
+            yield from values_inside(carriers, *part)
+
+
+def stored_collections(state: Structure) -> Iterator[tuple[Sort, Value]]:
+    """Yield the lists and maps of a state, each with its sort."""
+    ranges = {sort for sort, elements in state.carriers.items() if isinstance(elements, Range)}
+    for symbol, rows in state.relations.items() if ranges else ():
+        for column, sort in enumerate(symbol.arguments):
+            yield from ((sort, row[column]) for row in (rows if sort in ranges else ()))
+    for symbol, table in state.functions.items():
+        if symbol.result in ranges:
+            yield from ((symbol.result, value) for value in table.values())
 
 
 def _closed(term: Term, carriers: Carriers) -> Value:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from accordant.finite.counted import is_met
+from accordant.finite.ranges import renewed, values_inside
 from accordant.finite.structure import Structure, Value
 from accordant.model.term import Sort
 
@@ -13,7 +14,7 @@ def without_elements(structure: Structure, sort: Sort, gone: Collection[Value]) 
     """Return the structure without some elements of a sort, and without all rows that have one.
 
     What a function maps to one of them, it maps to the first element that is left. A quorum of
-    things is gone with any that is in it.
+    things is gone with any that is in it. A list or map that holds one counts as gone too.
     """
     counted = [symbol.arguments[0] for symbol in structure.relations if is_met(symbol)]
     for member, rows in structure.relations.items():
@@ -24,18 +25,21 @@ def without_elements(structure: Structure, sort: Sort, gone: Collection[Value]) 
     elements = structure.carriers[sort]
     rest = tuple(element for element in elements if element not in gone) or elements[:1]
 
+    carriers = renewed({**structure.carriers, sort: rest})
+
     def stays(sorts: tuple[Sort, ...], row: tuple[Value, ...]) -> bool:
-        return not any(s == sort and e in gone for s, e in zip(sorts, row, strict=True))
+        inside = (values_inside(carriers, *pair) for pair in zip(sorts, row, strict=True))
+        return not any(s == sort and e in gone for values in inside for s, e in values)
 
     return Structure(
-        {**structure.carriers, sort: rest},
+        carriers,
         {
             symbol: frozenset(row for row in rows if stays(symbol.arguments, row))
             for symbol, rows in structure.relations.items()
         },
         {
             symbol: {
-                row: rest[0] if symbol.result == sort and value in gone else value
+                row: value if stays((symbol.result,), (value,)) else carriers[symbol.result][0]
                 for row, value in rows.items()
                 if stays(symbol.arguments, row)
             }

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
-from itertools import product
 from math import prod
 from typing import Final
 
@@ -21,7 +20,8 @@ from accordant.finite.evaluate import carrier, evaluate, table_rows
 from accordant.finite.growth import extended, grown_rows
 from accordant.finite.indexes import Indexes
 from accordant.finite.initial import Initial
-from accordant.finite.integers import canonical
+from accordant.finite.integers import Sources, canonical, inputs, sources
+from accordant.finite.ranges import collection_sorts, each_row, size_of
 from accordant.finite.rigid import rigid_structure, sized_carriers
 from accordant.finite.stepping import Change, Guard, Updates
 from accordant.finite.structure import Row, Structure, Value
@@ -122,12 +122,13 @@ class Machine:
         choices = self.choices(action, structure, known.keys())
         if choices:
             rows: list[Mapping[Var, Value]] = []
-            dependent = any(free_among(choices, value) for value in action.definitions.values())
-            for values in product(*choices.values()):
+            terms = (action.guard, *(content.formula for content in action.contents))
+            dependent = any(free_among(choices, term) for term in terms)
+            for values in each_row(*choices.values()):
                 chosen = dict(zip(choices, values, strict=True))
                 if not rows or dependent:  # else the other parameters are the same for all
                     rows = list(self.enabled(action, structure, {**known, **chosen}))
-                if not rows:
+                if not rows and not dependent:
                     return
                 yield from ({**row, **chosen} for row in rows)
             return
@@ -141,7 +142,8 @@ class Machine:
     ) -> Mapping[Var, tuple[Value, ...]]:
         """Return the values of the parameters of which the guard says nothing, if they are many.
 
-        Whether the action is enabled does not depend on them. Where they are few, there are none
+        Whether the action is enabled does not depend on them, except for lists and maps among the
+        inputs, which the guard may test but does not determine. Where they are few, there are none
         here: it is quicker to go through all at once.
         """
         free = self._free.get(action.name)
@@ -149,9 +151,12 @@ class Machine:
             options = (content.formula for content in action.contents if content.value is None)
             said = {v for content in action.contents for v in content.variables}
             said.update(*map(free_variables, action.unfolded(action.guard, *options)))
+            for v in inputs(action, collection_sorts(self.model)):
+                if sources(v, action.unfolded(action.guard)) == Sources((), ()):
+                    said.discard(v)
             free = self._free[action.name] = tuple(p for p in action.parameters if p not in said)
         values = {p: carrier(structure, p.sort) for p in free if p not in known} if free else {}
-        many = len(values) > _LOOPS or prod(map(len, values.values())) > _STEPS
+        many = len(values) > _LOOPS or prod(map(size_of, values.values())) > _STEPS
         return values if many else {}
 
     def apply(
@@ -232,6 +237,11 @@ def initial_structure(model: Model, rigid: Structure) -> Structure:
     for update in model.initial:
         if update.value == FALSE:  # as histories are, which can have very many rows
             relations[update.symbol] = frozenset()
+            continue
+        if not collection_sorts(model).keys().isdisjoint(update.symbol.arguments):
+            relations[update.symbol] = frozenset(
+                machine(model).initial.below(rigid, update.symbol, ())
+            )
             continue
         rows = {
             row: evaluate(update.value, rigid, dict(zip(update.formals, row, strict=True)))

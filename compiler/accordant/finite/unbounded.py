@@ -201,7 +201,7 @@ def with_more_sets(model: Model, state: Structure) -> Structure | None:
     """Return the state with every set of the elements that it has; None if these are too many."""
     for declaration in model.sorts_of(SetSort):
         sets = all_sets(declaration.element, state.carriers, SETS)
-        if sets is None or not computed_sorts(model).isdisjoint(leaves(declaration.element)):
+        if sets is None or INT in leaves(declaration.element):
             return None
         for new in set(sets).difference(state.carriers[declaration.sort]):
             state = extend(model, state, declaration.sort, new)

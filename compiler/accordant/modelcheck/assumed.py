@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, time_left
 from accordant.finite.integers import has_integers
+from accordant.finite.ranges import collection_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Value
 from accordant.model.sorts import SetSort
@@ -40,21 +41,27 @@ def _without_idle_sets(
 
 
 def assumed_constants(
-    model: Model, carriers: Mapping[Sort, Sequence[Value]], parameters: Mapping[str, int]
+    model: Model,
+    carriers: Mapping[Sort, Sequence[Value]],
+    parameters: Mapping[str, int],
+    deadline: Deadline | None = None,
 ) -> Iterator[dict[Symbol, Meaning]]:
     """Yield all meanings of the roles' constants that meet the assumptions, unlike ones first.
 
     `carriers`: of all sorts but quorums. Who owns ordered values is left open: where an assumption
-    is about that, whoever asks has to look again.
+    is about that, whoever asks has to look again. Raises `OutOfTime` at the `deadline`, or at that
+    of an enclosing `deadline.budget`.
     """
-    if has_integers(model):
+    deadline = (deadline or Deadline(None)).within(time_left())
+    symbolic = has_integers(model) or bool(collection_sorts(model))
+    if symbolic:
         carriers = _without_idle_sets(model, carriers)
     sizes = tuple((d.sort.name, len(carriers[d.sort])) for d in model.sorts if is_sized(d))
     scope = Scope(sizes, tuple(parameters.items()))
-    if has_integers(model):
+    if symbolic:
         from accordant.modelcheck.bmc.symbolic_constants import initial_states  # loads Z3
 
-        for state in initial_states(model, scope, Deadline(None), carriers):
+        for state in initial_states(model, scope, deadline, carriers):
             yield {
                 s: frozenset(state.relations[s]) if s.result == BOOL else state.functions[s]
                 for s in constants(model)
@@ -68,7 +75,7 @@ def assumed_constants(
     solver.add([[TRUE_LITERAL], *clauses, *ground.circuit.definitions(roots, set())])
     symbols = constants(model)
     random, wanted = Random(0), list[Literal]()
-    while solver.solve(wanted, Deadline(None)) or solver.solve((), Deadline(None)):
+    while solver.solve(wanted, deadline) or solver.solve((), deadline):
         true = solver.model
         found: dict[Symbol, Meaning] = {}
         chosen: list[int] = []  # the literals that tell this solution from others

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.integers import has_integers
+from accordant.finite.ranges import collection_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Structure
 from accordant.model.system import Action, Axiom, Model
@@ -69,7 +70,7 @@ def fitting(
     sizes = tuple((name, totals.get(name, size)) for name in sized_sorts(still))
     try:
         scope = Scope(sizes, tuple(parameters.items()))
-        if has_integers(still):
+        if has_integers(still) or collection_sorts(still):
             from accordant.modelcheck.bmc.symbolic_constants import initial_states  # loads Z3
 
             yield from cycle(initial_states(still, scope, deadline))

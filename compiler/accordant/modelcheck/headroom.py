@@ -16,6 +16,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 
 from accordant.finite.active_domain import Speech, empty_before_use
+from accordant.finite.ranges import collection_sorts, sorts_inside
 from accordant.finite.rigid import constants
 from accordant.finite.stepping import Change
 from accordant.finite.structure import Structure, Value
@@ -55,8 +56,9 @@ class Room:
                 self._new[sort] = max(self._new[sort], new)
         fixed = (sort for s in constants(model) for sort in (*s.arguments, s.result))
         listed = (sort for d in model.sorts_of(SetSort) for sort in leaves(d.element))
-        if not self._orders.isdisjoint((*fixed, *listed)):
-            self._witnesses = None  # what a constant or a set speaks of is not followed
+        held = sorts_inside(model, *collection_sorts(model))
+        if not self._orders.isdisjoint((*fixed, *listed, *held)):
+            self._witnesses = None  # what a constant, set, list or map speaks of is not followed
 
     @property
     def known(self) -> bool:

@@ -6,10 +6,11 @@ from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from itertools import combinations, islice, product
 from math import prod
 
+from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import OTHER, is_keyed, with_own_integers
 from accordant.finite.quorums import evaluate_condition
-from accordant.finite.ranges import computed_sorts
+from accordant.finite.ranges import Range, computed_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure, rigid_structure
@@ -29,16 +30,18 @@ def starts(
     parameters: Mapping[str, int],
     owners: Mapping[Sort, Mapping[Value, Value]] | None = None,
     faulty: Mapping[Symbol, Collection[Row]] | None = None,
+    deadline: Deadline | None = None,
 ) -> Iterator[Structure]:
     """Yield the initial states of an instance, one for each meaning of the roles' constants.
 
     `carriers`: of all sorts but quorums. `owners`: see `rigid_structure`. `faulty`: by the relation
     that says so, the faulty nodes; if not given, they are any that the spec allows.
+    Raises `OutOfTime` if the solver has not found constants by the `deadline`.
     """
     given = {d.sort: carriers[d.sort] for d in model.sorts if is_sized(d)}
     given |= {sort: carriers[sort] for sort in computed_sorts(model) if sort in carriers}
-    assumed = [axiom.formula for axiom in model.axioms if axiom.origin == "assumption"]
-    for meaning in _meanings_of_all(model, carriers, parameters, faulty)[:_CONSTANTS]:
+    assumed = [axiom.formula for axiom in model.axioms if axiom.origin in ("assumption", "option")]
+    for meaning in _meanings_of_all(model, carriers, parameters, faulty, deadline)[:_CONSTANTS]:
         rigid = rigid_structure(
             model, given, parameters=parameters, owners=owners, constants=meaning
         )
@@ -51,6 +54,7 @@ def are_all(
     carriers: Mapping[Sort, Sequence[Value]],
     parameters: Mapping[str, int],
     faulty: Mapping[Symbol, Collection[Row]] | None = None,
+    deadline: Deadline | None = None,
 ) -> bool:
     """Whether `starts` yields every initial state there is."""
     owners = set(model.owners.values())
@@ -59,7 +63,7 @@ def are_all(
         return False  # who owns what was chosen before
     if any(INT in symbol.arguments for symbol in constants(model)):  # the solver tries few keys
         return prod(map(len, _choices(model, carriers, parameters, faulty).values())) <= _CONSTANTS
-    return len(_meanings_of_all(model, carriers, parameters, faulty)) <= _CONSTANTS
+    return len(_meanings_of_all(model, carriers, parameters, faulty, deadline)) <= _CONSTANTS
 
 
 def _meanings_of_all(
@@ -67,6 +71,7 @@ def _meanings_of_all(
     carriers: Mapping[Sort, Sequence[Value]],
     parameters: Mapping[str, int],
     faulty: Mapping[Symbol, Collection[Row]] | None,
+    deadline: Deadline | None,
 ) -> list[dict[Symbol, Meaning]]:
     """Return what the constants may mean together, up to one more way than is gone through.
 
@@ -78,7 +83,7 @@ def _meanings_of_all(
     if len(found) <= _CONSTANTS or all(axiom.origin != "assumption" for axiom in model.axioms):
         return found
     given = {symbol: frozenset(rows) for symbol, rows in (faulty or {}).items()}
-    meanings = assumed_constants(model, carriers, parameters)
+    meanings = assumed_constants(model, carriers, parameters, deadline)
     return [meaning | given for meaning in islice(meanings, _CONSTANTS + 1)]
 
 
@@ -113,8 +118,16 @@ def _faulty(
 
 def _meanings(symbol: Symbol, carriers: Mapping[Sort, Sequence[Value]]) -> Iterator[Meaning]:
     other = (OTHER,) if is_keyed(symbol) else ()
-    rows = list(product(*((*carriers[s], *(other * (s == INT))) for s in symbol.arguments)))
-    for values in product(carriers[symbol.result], repeat=len(rows)):
+
+    def some(sort: Sort) -> Sequence[Value]:  # no more of a range can be among the first meanings
+        return (
+            carriers[sort][: _CONSTANTS + 1]
+            if isinstance(carriers[sort], Range)
+            else carriers[sort]
+        )
+
+    rows = list(product(*((*some(s), *(other * (s == INT))) for s in symbol.arguments)))
+    for values in product(some(symbol.result), repeat=len(rows)):
         if symbol.result == BOOL:
             yield frozenset(row for row, value in zip(rows, values, strict=True) if value)
         else:

@@ -9,7 +9,7 @@ from typing import assert_never
 
 from accordant.finite.integers import integer_range
 from accordant.finite.naming import element_names
-from accordant.finite.ranges import computed_sorts, shape_rows, shape_size, with_ranges
+from accordant.finite.ranges import shape_rows, shape_size, with_ranges
 from accordant.finite.structure import Row, Value
 from accordant.model.layout import Flat, leaves
 from accordant.model.sorts import (
@@ -31,10 +31,7 @@ from accordant.model.system import (
     Scenario,
     Started,
 )
-from accordant.model.term import BOOL, Sort, Term, Var, symbols_of
-
-_ELEMENTS = 1 << 20
-"""How many elements may be listed to make sets of them; lists can be far more."""
+from accordant.model.term import BOOL, INT, Sort, Term, Var, symbols_of
 
 _SETS = 500
 """How many sets of one type there are at most: the small ones."""
@@ -150,7 +147,7 @@ def _makes(action: Action, declaration: OrderedSort) -> bool:
 def has_all_sets(model: Model, carriers: Mapping[Sort, Sequence[Value]]) -> bool:
     """Whether every set is there that a message can carry, and not the small ones alone."""
     return all(
-        computed_sorts(model).isdisjoint(leaves(d.element))
+        INT not in leaves(d.element)
         and len(carriers[d.sort]) == 2 ** shape_size(d.element, carriers)
         for d in model.sorts_of(SetSort)
     )
@@ -160,8 +157,6 @@ def small_sets(
     element: Flat, carriers: Mapping[Sort, Sequence[Value]]
 ) -> tuple[frozenset[Row], ...]:
     """Return the sets of elements of a shape up to a size at which they are not too many."""
-    if shape_size(element, carriers) > _ELEMENTS:
-        return (frozenset(),)
     rows = shape_rows(element, carriers)
     found: list[frozenset[Row]] = []
     for size in range(len(rows) + 1):

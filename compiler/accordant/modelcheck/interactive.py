@@ -8,9 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from itertools import islice
 
-from accordant.finite.integers import RADIUS
+from accordant.deadline import Deadline, OutOfTime
+from accordant.finite.integers import RADIUS, inputs
 from accordant.finite.priority import Rivals, event_fields
+from accordant.finite.ranges import LENGTH, collection_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
@@ -22,6 +25,12 @@ from accordant.modelcheck.scope import Scope, Sizes, is_single, with_parameters
 from accordant.verdict import Step, Trace
 
 _MOST_NODES = 7
+
+_SECONDS = 60.0
+"""How long the solver may look for constants."""
+
+_OFFERS = 10_000
+"""Steps of one action at most that are offered; a list or map input can have far more values."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +51,7 @@ def small_scope(model: Model, sizes: Mapping[str, int]) -> Scope:
     `sizes` are given, of sorts and of parameters. Raises `NoInstance` if the spec allows none.
     """
     counted = {q.of.name for q in model.quorums} | {b.role.name for b in model.byzantine}
-    usual = Sizes(role=2, opaque=2, ordered=4, integer=RADIUS).by_name(model)
+    usual = Sizes(role=2, opaque=2, ordered=4, integer=RADIUS, length=LENGTH).by_name(model)
     for more in range(_MOST_NODES - 2):
         growing = {name: more + 1 for name in counted & set(usual) if not is_single(model, name)}
         chosen = tuple(
@@ -67,7 +76,10 @@ class Path:
         self._machine = machine(model)
         self._rivals = Rivals(model)
         self._parameters = scope.parameters
-        states, _ = begin(model, scope, in_turn=True)
+        try:
+            states, _ = begin(model, scope, in_turn=True, deadline=Deadline(_SECONDS))
+        except OutOfTime:
+            raise NoInstance("found no constants that satisfy the assumptions in time") from None
         if not states:
             raise NoInstance("no constants satisfy the spec's assumptions")
         self._states = [self._started(max(states, key=self._given))]
@@ -134,7 +146,8 @@ class Path:
             if isinstance(action.trigger, Started):
                 continue
             seen = set()
-            for arguments in self._machine.enabled(action, state, {}):
+            most = _OFFERS if inputs(action, collection_sorts(self.model)) else None
+            for arguments in islice(self._machine.enabled(action, state, {}), most):
                 meant = _meant(action, arguments)
                 if meant in seen:
                     continue

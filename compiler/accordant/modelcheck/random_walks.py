@@ -22,7 +22,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, OutOfTime
+from accordant.finite.ranges import size_of, values_inside
 from accordant.finite.rigid import constants
 from accordant.finite.smaller import without_elements
 from accordant.finite.structure import Structure, Value
@@ -107,7 +108,7 @@ class Walks:
         missing = set(wanted - self.taken)
         last = 0
         for number in itertools.count(1):
-            begin = self._begin()
+            begin = self._begin(deadline)
             if begin is None or not missing or number > _PATIENCE * last + _WALKS:
                 break
             for _, step, _ in self._walk(begin[1]):
@@ -133,7 +134,7 @@ class Walks:
         deadline = Deadline(seconds)
         left = None if names is None else set(names)
         watch = _Watch(self.model, left)
-        while left != set() and deadline.remaining > 0 and (begin := self._begin()) is not None:
+        while left != set() and deadline.remaining > 0 and (begin := self._begin(deadline)):
             scope, start = begin
             steps: list[Step] = []
             broken = watch.at(start)
@@ -165,12 +166,18 @@ class Walks:
         bound = f"with {scope.describe(self.model)}, no single step can be removed"
         return Reachable(broken, trace, bound)
 
-    def _begin(self) -> tuple[Scope, Structure] | None:
-        """Choose an instance and one of its initial states; None if there is no instance."""
+    def _begin(self, deadline: Deadline) -> tuple[Scope, Structure] | None:
+        """Choose an instance and one of its initial states; None if none is found in time."""
+        try:
+            return self._chosen(deadline)
+        except OutOfTime:
+            return None
+
+    def _chosen(self, deadline: Deadline) -> tuple[Scope, Structure] | None:
         if self._grown and self.number % _LONG == _LONG - 1:
             scope = self._further.choice(self._grown)
             if scope not in self._starts:
-                self._starts[scope] = self._initial_states(scope)
+                self._starts[scope] = self._initial_states(scope, deadline)
             if self._starts[scope]:
                 self.number += 1
                 return scope, self._further.choice(self._starts[scope])
@@ -178,7 +185,7 @@ class Walks:
             # The greater ones can do more, but in a small one more comes together.
             scope = self._random.choice(self._random.choice((self._scopes[-4:], self._scopes)))
             if scope not in self._starts:
-                self._starts[scope] = self._initial_states(scope)
+                self._starts[scope] = self._initial_states(scope, deadline)
             if self._starts[scope]:
                 self.number += 1
                 return scope, self._random.choice(self._starts[scope])
@@ -199,10 +206,10 @@ class Walks:
     def _with_fewer_values(self, scope: Scope, trace: Trace, broken: str) -> tuple[Scope, Trace]:
         """Leave out nodes and values that the execution does not use, if it is one without them."""
         start = trace.states[0]
-        used = {(v.sort, value) for step in trace.steps for v, value in step.arguments.items()}
+        given = [(v.sort, value) for step in trace.steps for v, value in step.arguments.items()]
         for symbol in constants(self.model):
-            if symbol.result in self._spare:
-                used |= {(symbol.result, value) for value in start.functions[symbol].values()}
+            given += [(symbol.result, value) for value in start.functions.get(symbol, {}).values()]
+        used = {inside for pair in given for inside in values_inside(start.carriers, *pair)}
         for declaration in self.model.sorts:
             sort, values = declaration.sort, start.carriers[declaration.sort]
             if sort not in self._spare:
@@ -220,12 +227,12 @@ class Walks:
                 scope = scope.resized(sort.name, len(values) - len(gone))
         return scope, trace
 
-    def _initial_states(self, scope: Scope) -> list[Structure]:
+    def _initial_states(self, scope: Scope, deadline: Deadline) -> list[Structure]:
         """Return initial states of an instance. Of sets there are the small ones, if not all."""
         known = dict(carriers(self.model, scope))
         for declaration in self.model.sorts_of(SetSort):
             known[declaration.sort] = small_sets(declaration.element, known)
-        return list(starts(self.model, known, dict(scope.parameters)))
+        return list(starts(self.model, known, dict(scope.parameters), deadline=deadline))
 
     def _walk(
         self, start: Structure, thrifty: bool = False
@@ -244,7 +251,7 @@ class Walks:
 
         def choose(action: Action) -> Step | None:
             choices = self._machine.choices(action, state, ())
-            known = {parameter: chance.choice(values) for parameter, values in choices.items()}
+            known = {p: values[chance.randrange(size_of(values))] for p, values in choices.items()}
             possible = list(self._machine.enabled(action, state, known))
             new = [row for row in possible if (action.name, *row.values()) not in taken]
             if not new and chance.random() >= _AGAIN:

@@ -93,6 +93,14 @@ def integer_name(model: Model) -> str:
     return "int_" if "int" in taken else "int"
 
 
+def length_names(model: Model) -> dict[str, tuple[str, ...]]:
+    """Return the user's names for lengths, each with its list sorts: their own, and one for all."""
+    lists = tuple(d.sort.name for d in model.sorts_of(ListSort))
+    taken = {*(d.sort.name for d in model.sorts), *(a.parameter for a in model.assumptions)}
+    every = {"list_" if "list" in taken else "list": lists} if lists else {}
+    return every | {name: (name,) for name in lists}
+
+
 def with_range(model: Model, scope: Scope, radius: int = RADIUS, length: int = LENGTH) -> Scope:
     """Return a scope that states its lengths of lists, and its range of integers if it matters."""
     sizes = dict(scope.sizes)

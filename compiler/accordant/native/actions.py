@@ -6,7 +6,7 @@ not searched for. Formulas that updates have in common, as whether there is a qu
 are computed once a step.
 
 Of the handlers of one event the first that accepts it takes it: a step of a later one is not taken
-if an earlier one accepts. Nor is a step that would store an integer outside the instance's range:
+if an earlier one accepts. Nor is a step that would store a value outside the instance's range:
 it ends in `left_range` and not in `successor`.
 """
 
@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.finite.integers import inputs as integer_inputs
+from accordant.finite.integers import inputs as chosen_inputs
 from accordant.finite.integers import is_keyed
 from accordant.finite.normal import assume, equations, same_row
 from accordant.finite.priority import Rivals, event_fields, event_inputs
@@ -27,7 +27,6 @@ from accordant.model.system import Action, Assertion, Content, Update
 from accordant.model.term import (
     BOOL,
     FALSE,
-    INT,
     TRUE,
     Apply,
     Or,
@@ -42,6 +41,7 @@ from accordant.model.term import (
     negation,
 )
 from accordant.native.integers import c_type
+from accordant.native.layout import WORD
 from accordant.native.terms import Names
 from accordant.native.writer import Writer
 
@@ -81,7 +81,8 @@ class Actions:
         for place, variant in enumerate(variants):
             name = f"a{number}_{place}"
             body = self._steps(number, variant, taken)
-            text = f"void {name}(Worker*w){{const u64*s=w->s;{body}}}"
+            pool = "begin_pool(w);" if self._writer.uses_pool else ""
+            text = f"void {name}(Worker*w){{const u64*s=w->s;{pool}{body}}}"
             yield Function(name, number, text)
 
     def _steps(self, number: int, variant: _Variant, taken: str | None) -> str:
@@ -102,16 +103,24 @@ class Actions:
         writer.definitions = shared.formulas
         inputs = [variant.values.get(v, v) for v in (action.node, *event_inputs(variant.origin))]
 
-        chosen = [v for v in integer_inputs(action) if v in free_variables(action.guard)]
+        layout = writer.layout
+        writer.guards.inputs = set(chosen_inputs(action, layout.computed))
+        chosen = [
+            v for v in chosen_inputs(action, layout.computed) if v in free_variables(action.guard)
+        ]
+        limited = bool(writer.integers.size or layout.ranged)
 
         def leaf(names: Names) -> str:
             known = dict(names)
-            lines = [f"if(place_of({known[v]})=={writer.integers.size})continue;" for v in chosen]
+            lines = [
+                f"if({writer.place(v.sort, known[v])}>={layout.size(v.sort)})continue;"
+                for v in chosen
+            ]
             if taken is not None:
                 values = [
                     "0" if v in variant.absent else writer.expression(v, known) for v in inputs
                 ]
-                lines.append(f"if({taken}({','.join(['s', *values])}))continue;")
+                lines.append(f"if({taken}({','.join(['w', 's', *values])}))continue;")
             for variable, formula in shared.formulas.items():
                 if variable not in known:
                     known[variable] = writer.fresh()
@@ -119,9 +128,9 @@ class Actions:
             for claim, place in claims:
                 holds = writer.formula(claim, known)
                 lines.append(f"if(ASKED({place})&&!{holds})broken(w,w->print,{place});")
-            lines.append("BEGIN;int outside=0;" if writer.integers.size else "BEGIN;")
+            lines.append("BEGIN;int outside=0;" if limited else "BEGIN;")
             lines += [self._update(update, known) for update in updates]
-            if writer.integers.size:
+            if limited:
                 lines.append("if(outside)left_range(w,t);else ")
             lines.append(f"END({number});")
             return "".join(lines)
@@ -134,8 +143,8 @@ class Actions:
         outputs = needed.intersection(action.parameters).union(chosen)
         contents = _read(action.contents, outputs | free_variables(guard))
         formula = writer.normalizer.formula(guard)
-        text = writer.solve([formula], action.parameters, {}, leaf, outputs, contents)
-        writer.definitions = {}
+        text = writer.solve([formula], action.parameters, {}, leaf, outputs, contents, timed=True)
+        writer.definitions, writer.guards.inputs = {}, set()
         return text
 
     # --- updates --------------------------------------------------------------------------------
@@ -182,21 +191,22 @@ class Actions:
 
     def _write(self, symbol: Symbol, row: Sequence[str], code: str, new: str | None) -> str:
         """Return C that does `code` at a row, or notes that the step leaves the range."""
-        writer, size = self._writer, self._writer.integers.size
-        text, places, integers = writer.places(symbol, row)
+        writer, size = self._writer, self._writer.layout.size(symbol.result)
+        text, places, ranges = writer.places(symbol, row)
         bit, cells = writer.bit(symbol, places), writer.layout.cells[symbol]
         if new is None:
-            text += "".join(f"if({place}=={size})outside=1;else " for place in integers)
+            text += "".join(f"if({at}>={end})outside=1;else " for at, end in ranges.items())
             return f"{text}{code}({bit});"
         place = writer.fresh("p")
-        text += f"const int {place}={f'place_of({new})' if symbol.result == INT else new};"
-        if symbol.result == INT:
-            text += f"if({place}=={size})outside=1;else "
+        text += f"const int {place}={writer.place(symbol.result, new)};"
+        if symbol.result in writer.layout.computed:
+            text += f"if({place}>={size})outside=1;else "
         for key, at in zip(row, places, strict=True):
-            if at in integers:  # a key outside the range can only keep the default
-                default = f"FIELD({bit},{cells.width})"
-                default = f"FIRST({default})" if cells.spread else default
-                text += f"if({at}=={size}&&{key}!=OTHER)outside|={place}!={default};else "
+            if at in ranges:  # a key outside the range can only keep the default
+                default = writer.field(cells, bit)
+                text += f"if({at}=={ranges[at]}&&{key}!=OTHER)outside|={place}!={default};else "
+        if cells.width >= WORD:
+            return f"{text}CLEAR({bit}+{writer.field(cells, bit)}),SET({bit}+{place});"
         return f"{text}{code}({bit},{cells.width},{f'1ull<<{place}' if cells.spread else place});"
 
     # --- rivals ---------------------------------------------------------------------------------
@@ -212,10 +222,11 @@ class Actions:
         places = [writer.fresh() for _ in range(1 + len(event_inputs(action)))]
         types = map(c_type, (action.node, *event_inputs(action)))
         declared = "".join(f",{kind} {place}" for kind, place in zip(types, places, strict=True))
-        lines = [f"static int {name}(const u64*s{declared}){{"]
+        lines = [f"static int {name}(Worker*w,const u64*s{declared}){{"]
         for taker in takers:
             known = dict(zip([taker.node, *event_inputs(taker)], places, strict=True))
             rest = [parameter for parameter in taker.parameters if parameter not in known]
+            writer.guards.inputs = set(chosen_inputs(taker, writer.layout.computed))
             contents = _read(taker.contents, free_variables(taker.guard))
             guard = writer.normalizer.formula(taker.guard)
             lines.append(writer.solve([guard], rest, known, _accepts, (), contents))

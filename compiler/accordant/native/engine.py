@@ -63,7 +63,7 @@ class Progress:
     `all_states`: with those of a symmetric instance that differ from these in names alone.
     `dropped`: whether states were left behind, on levels that were too wide or past broken claims.
     `narrowed`: whether there were such levels, so that later ones may have states reached earlier.
-    `limited`: whether a step was not taken because it would store an integer outside the range.
+    `limited`: whether a step was not taken because it would store a value outside its range.
     """
 
     states: int
@@ -137,6 +137,10 @@ class Engine:
     def run(self, seconds: float, hurry: bool = False) -> Stop:
         """Go on for about so long. Where a claim is broken the level is finished, if no `hurry`."""
         return Stop(self._library.run(seconds, int(hurry)))
+
+    def set_deadline(self, seconds: float) -> None:
+        """Let every later `run` end after so long, even among the steps of one state."""
+        self._library.set_deadline(seconds)
 
     @property
     def progress(self) -> Progress:
@@ -263,6 +267,7 @@ def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
     types: dict[str, tuple[object, ...]] = {
         "begin": (whole, _U64, _U64, whole, whole, whole, _U64, _U64),
         "run": (whole, ctypes.c_double, whole),
+        "set_deadline": (None, ctypes.c_double),
         "end": (None,),
         "numbers": (None, words),
         "print_of": (_U64, words),

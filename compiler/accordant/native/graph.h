@@ -23,6 +23,7 @@ static struct {
     List ends, targets, by, parents, marked, tasks, scratch, reverse;
     Mark mark;
     jmp_buf full;
+    double deadline;
 } G;
 static Worker worker;
 
@@ -89,6 +90,10 @@ void left_range(Worker *w, u64 *t) {
     G.mark.can[0] |= 1;
 }
 
+void look_at_clock(Worker *w) {
+    if (seconds() > G.deadline) longjmp(w->late, 1);
+}
+
 void successor(Worker *w, u64 *t, u32 action) {
     add_bits(G.mark.can, t, LABELS, EVENTS);
     if (action >= STEPS) {
@@ -107,10 +112,15 @@ void successor(Worker *w, u64 *t, u32 action) {
     push(&G.targets, to), push(&G.by, intern(&G.kinds, &kind, sizeof kind));
 }
 
-/* Expand states until there are so many expanded states or edges. Like all that follows it returns
-   -1 if memory runs out. */
-int expand(u64 states, u64 edges) {
+/* Expand states until there are so many expanded states or edges, or `time` is over. Like all that
+   follows it returns -1 if memory runs out. */
+int expand(u64 states, u64 edges, double time) {
     if (setjmp(G.full)) return -1;
+    if (setjmp(worker.late)) {                  /* the state is expanded again by the next call */
+        G.targets.count = G.by.count = FIRST_EDGE(G.ends.count);
+        return 0;
+    }
+    G.deadline = seconds() + time;
     if (!G.parents.count) intern(&G.states, first_state, SW * 8), push(&G.parents, 0);
     while (G.ends.count < G.parents.count && G.ends.count < states && G.by.count < edges) {
         memcpy(worker.s, (u64 *)G.states.items.data + G.ends.count * SW, SW * 8);
@@ -130,6 +140,7 @@ void *data_of(u64 list) { return lists[list]->data; }
 void end(void) {
     for (u32 i = 0; i < sizeof lists / sizeof *lists; i++) free(lists[i]->data);
     free(G.states.table), free(G.kinds.table), free(G.marks.table);
+    free_pool(&worker.pool);
     memset(&G, 0, sizeof G);
 }
 

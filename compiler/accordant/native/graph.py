@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import math
 from array import array
 from collections.abc import Iterable
 from typing import Literal, TypeAlias, get_args
@@ -27,7 +28,7 @@ class NativeGraph:
         """Compile the instance. Raises `NoCompiler`."""
         library = self._library = load(write_graph(layout, labels).files)
         number, pointer = ctypes.c_uint64, ctypes.c_void_p
-        library.expand.argtypes = (number, number)
+        library.expand.argtypes = (number, number, ctypes.c_double)
         library.search.argtypes = (number, pointer)
         library.spread.argtypes = (pointer, pointer, number)
         library.count_of.argtypes = library.data_of.argtypes = (number,)
@@ -42,9 +43,9 @@ class NativeGraph:
         }
         finalize(self, library.end)
 
-    def expand(self, states: int, edges: int) -> None:
-        """Continue until so many states are expanded, or there are so many edges."""
-        _checked(self._library.expand(states, edges))
+    def expand(self, states: int, edges: int, seconds: float = math.inf) -> None:
+        """Continue until so many states are expanded, there are so many edges, or time is up."""
+        _checked(self._library.expand(states, edges, seconds))
 
     def count(self, column: Column) -> int:
         """Return the length of a list."""

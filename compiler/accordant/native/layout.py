@@ -3,7 +3,8 @@
 All that can change in an instance is written one after the other: a relation has one bit a row, a
 function one field a row, whose value is a place in its carrier. Nothing else is in a state, since
 the carriers and the rigid symbols are the same in all states of an instance. A state with an
-integer outside the instance's range has no bits. A keyed function has one more place, for `OTHER`.
+integer, list or map outside the instance's range has no bits.
+A keyed function has one more place, for `OTHER`.
 
 The rows of a relation lie so that those of the node that steps are next to each other: a handler
 then finds what was sent to it, or what it keeps, by going through a few words.
@@ -12,26 +13,51 @@ then finds what was sent to it, or what it keeps, by going through a few words.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import accumulate
 from math import prod
 
 from accordant.finite.evaluate import carrier, table_rows
 from accordant.finite.integers import (
     OTHER,
     canonical,
+    inputs,
     is_keyed,
     lookup,
     stored_integers,
     with_own_integers,
 )
+from accordant.finite.ranges import Range, computed_sorts, size_of, sorts_inside
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, children
 
 WORD = 64
 """Bits of a word."""
+
+SPREAD = 1 << 16
+"""Values of a range at most for each to have a bit of its own."""
+
+
+class _Places(Mapping[Value, int]):
+    """The places of the values of a range, which are computed."""
+
+    def __init__(self, values: Range) -> None:
+        self._values = values
+
+    def __getitem__(self, value: Value) -> int:
+        try:
+            return self._values.index(value)
+        except ValueError:
+            raise KeyError(value) from None
+
+    def __iter__(self) -> Iterator[Value]:
+        return iter(self._values)
+
+    def __len__(self) -> int:
+        return len(self._values)
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,8 +101,11 @@ class Layout:
         self.model = model
         self.start = start = with_own_integers(start)
         self.symmetric = tuple(symmetric)
-        self.places: dict[Sort, dict[Value, int]] = {
-            sort: {element: place for place, element in enumerate(elements)}
+        self.computed = computed_sorts(model)
+        self.places: dict[Sort, Mapping[Value, int]] = {
+            sort: _Places(elements)
+            if isinstance(elements, Range)
+            else {element: place for place, element in enumerate(elements)}
             for sort, elements in start.carriers.items()
         }
         self.places[BOOL] = {False: 0, True: 1}
@@ -91,7 +120,7 @@ class Layout:
             width = self._width(symbol)
             strides = _strides(sizes, first.get(symbol, 0))
             count = prod(sizes)
-            spread = symbol.result in self.symmetric
+            spread = self._is_spread(symbol.result)
             cells[symbol] = Cells(symbol, bit, width, sizes, strides, count, spread)
             bit += width * count
         self.cells: Mapping[Symbol, Cells] = {s: cells[s] for s in model.symbols if s in cells}
@@ -99,16 +128,37 @@ class Layout:
         self.words = max(1, -(-bit // WORD))
 
     def _width(self, symbol: Symbol) -> int:
-        """Return how many bits a value has; a power of two, so that it lies in one word."""
+        """Return how many bits a value has: a power of two, or whole words."""
         if symbol.result == BOOL:
             return 1
-        size = len(self.places[symbol.result])
-        needed = size if symbol.result in self.symmetric else max(1, (size - 1).bit_length())
-        return 1 << (needed - 1).bit_length()
+        size = self.size(symbol.result)
+        needed = size if self._is_spread(symbol.result) else max(1, (size - 1).bit_length())
+        return 1 << (needed - 1).bit_length() if needed <= WORD else -(-needed // WORD) * WORD
+
+    def _is_spread(self, sort: Sort) -> bool:
+        return sort in self.symmetric or (self.is_renamed(sort) and self.size(sort) <= SPREAD)
+
+    def is_renamed(self, sort: Sort) -> bool:
+        """Whether the values of a sort are, or hold, elements of `symmetric` sorts."""
+        return not sorts_inside(self.model, sort).isdisjoint(self.symmetric)
+
+    @cached_property
+    def first_elements(self) -> dict[Sort, int]:
+        """The number of the first element of each `symmetric` sort; all are numbered from 1."""
+        numbers = accumulate(map(self.size, self.symmetric), initial=1)
+        return dict(zip(self.symmetric, numbers, strict=False))
+
+    @cached_property
+    def ranged(self) -> frozenset[Sort]:
+        """The list and map sorts whose range matters: their values are stored, or are inputs."""
+        model, sorts = self.model, self.computed - {INT}
+        stored = {sort for s in model.symbols for sort in (*s.arguments, s.result)}
+        chosen = {v.sort for action in model.actions for v in inputs(action, sorts)}
+        return sorts_inside(model, *stored, *chosen) & sorts
 
     def size(self, sort: Sort) -> int:
         """Return how many elements a sort has."""
-        return len(self.places[sort])
+        return size_of(carrier(self.start, sort))
 
     def sizes(self, symbol: Symbol) -> tuple[int, ...]:
         """Return how many places each argument of a symbol has."""
@@ -124,7 +174,7 @@ class Layout:
         return tuple(self.size(s) if e == OTHER else self.places[s][e] for s, e in pairs)
 
     def fits(self, state: Structure) -> bool:
-        """Whether all integers that a state keeps are in the range of the instance."""
+        """Whether all integers, lists and maps that a state keeps are in the instance's ranges."""
         for symbol in self._with_integers:
             if symbol.result == BOOL:
                 stored = stored_integers(symbol, state.relations[symbol])
@@ -133,7 +183,27 @@ class Layout:
                 stored = stored_integers(symbol, table, table.values())
             if any(value not in self.places[INT] for value in stored):
                 return False
+        for symbol, column in self._with_collections:
+            if symbol.result == BOOL:
+                places = self.places[symbol.arguments[column]]
+                values: Iterable[Value] = (row[column] for row in state.relations[symbol])
+            else:
+                places, values = self.places[symbol.result], state.functions[symbol].values()
+            if any(value not in places for value in values):
+                return False
         return True
+
+    def key(self, state: Structure) -> Hashable:
+        """Return what tells a state from the others, also where it has too many bits to `pack`."""
+        return tuple(
+            frozenset(state.relations[s] if s.result == BOOL else state.functions[s].items())
+            for s in self.cells
+        )
+
+    @cached_property
+    def _with_collections(self) -> list[tuple[Symbol, int]]:
+        columns = ((s, enumerate((*s.arguments, s.result))) for s in self.cells)
+        return [(s, i) for s, sorts in columns for i, sort in sorts if sort in self.ranged]
 
     @cached_property
     def _with_integers(self) -> list[Symbol]:

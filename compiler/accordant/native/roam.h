@@ -55,6 +55,7 @@ void successor(Worker *w, u64 *t, u32 action) {
 }
 
 void left_range(Worker *w, u64 *t) { undo(w, t); }
+void look_at_clock(Worker *w) {}               /* these executions are limited by their steps */
 
 /* `unasked`: of each action, whether a node takes it of its own accord. Those disturb. */
 static void new_habits(const u8 *unasked) {

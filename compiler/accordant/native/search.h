@@ -71,25 +71,23 @@ static u64 print_after(Worker *w, const u64 *t, u64 *names) {
 #endif
 }
 
-static double seconds(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec + now.tv_nsec * 1e-9;
-}
-
-/* One state can have more steps than there is time for. It is left among them, and taken again from
-   the first one later, with twice as many steps before the next look at the clock, so that it comes
-   to its end some time. */
-static __attribute__((noinline)) void look_at_clock(Worker *w) {
-    w->enough += MANY;
-    if (w->mode == LIST || seconds() < E.until) return;
-    w->least = w->taken * 2;
+/* One state can have more steps than a time slice has room for. It is left among them, and taken again
+   from the first one later, with twice as many ticks before it may be left, so that it comes to its
+   end some time. At the deadline it is left in any case. */
+void look_at_clock(Worker *w) {
+    if (w->mode == LIST) return;
+    double now = seconds();
+    if (now < E.until) return;
+    E.stop = 1;
+    u64 taken = w->ticks - w->begun;
+    if (w->mode == SEARCH && taken < w->least && now < E.deadline) return;
+    if (taken > w->least / 2) w->least = taken * 2;
     longjmp(w->late, 1);
 }
 
 INLINE void end_step(Worker *w, u64 *t) {
     undo(w, t);
-    if (++w->taken >= w->enough) look_at_clock(w);
+    tick(w);
 }
 
 void left_range(Worker *w, u64 *t) {
@@ -136,8 +134,7 @@ static void sum_up(Worker *w) {
 
 /* Take all steps that are possible in `s`. */
 static void take_all(Worker *w) {
-    w->taken = 0;
-    w->enough = w->least;
+    w->begun = w->ticks;
     sum_up(w);
     for (u32 i = 0; i < FUNCTIONS; i++) {
         w->action = actions[i].number;
@@ -227,10 +224,14 @@ static void next_level(void) {
     if (E.level_states) E.depth++;
 }
 
+/* Let no later `run` go on for longer than until so many seconds from now. */
+void set_deadline(double time) { E.deadline = seconds() + time; }
+
 /* Go on for so many seconds; return why it stopped. After HIT the level is complete, unless it is
    to `hurry`. */
 int run(double time, int hurry) {
     E.until = seconds() + time;
+    if (E.until > E.deadline) E.until = E.deadline;
     E.hurry = hurry;
     for (;;) {
         if (E.hit && (hurry || level_is_done())) return HIT;
@@ -263,6 +264,7 @@ int begin(u64 table_memory, u64 frontier_memory, int threads, int file, int keep
           u64 width) {
     memset(&E, 0, sizeof E);
     pthread_mutex_init(&E.lock, 0);
+    E.deadline = 1e300;
     E.most = table_memory;
     E.frontier_memory = frontier_memory;
     E.threads = threads;
@@ -307,6 +309,7 @@ void end(void) {
     for (int i = 0; i < E.threads; i++) {
         if (E.workers[i]->in) free_block(E.workers[i]->in);
         if (E.workers[i]->out) free_block(E.workers[i]->out);
+        free_pool(&E.workers[i]->pool);
         free(E.workers[i]);
     }
     for (u64 i = E.taken; i < E.now.count; i++) free_block(E.now.all[i]);
@@ -408,6 +411,7 @@ u64 successors(const u64 *s, u64 *states, u32 *by, u64 room, u64 wanted) {
     set_state(w, s);
     take_all(w);
     u64 count = w->seen;
+    free_pool(&w->pool);
     free(w);
     return count;
 }

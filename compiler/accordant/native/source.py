@@ -5,7 +5,7 @@ A large protocol is written in several files, which are compiled at the same tim
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from importlib.resources import files
@@ -20,6 +20,7 @@ from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
 from accordant.native.actions import Actions, Function
 from accordant.native.build import TooLarge
 from accordant.native.layout import WORD, Cells, Layout
+from accordant.native.symmetry import ABOUT, most_elements
 from accordant.native.writer import Writer
 
 _PARTS = ("states.h", "symmetry.h", "search.h", "walks.h", "kept.h")
@@ -36,7 +37,13 @@ _SPARSE_WORDS = 1 << 20
 
 _INPUTS = 1 << 10
 """Values of one action's inputs up to which states may be sparse. Each value gives a successor
-of every state, and with thousands of them a sparse search overruns its time limit."""
+of every state, and with thousands of them a sparse search does not get far."""
+
+_INPUTS_WITH_LISTS = 1 << 16
+"""The same with lists or maps, whose states are nearly always too large to be dense."""
+
+_RANGE = 1 << 30
+"""Values of a range of lists or maps at most; each is an `int` in C."""
 
 _LARGE = 30_000
 """Characters of actions and claims from which on they are written in two files."""
@@ -72,7 +79,8 @@ def write(
     """
     layout = Layout(model, start, kept, symmetric)
     if sparse is None:
-        sparse = layout.words > _DENSE and _inputs(model, layout) <= _INPUTS
+        most = _INPUTS_WITH_LISTS if layout.ranged else _INPUTS
+        sparse = layout.words > _DENSE and _inputs(model, layout) <= most
     check_size(layout, sparse)
     formulas = {p.name: p.formula for p in model.properties if claims is None or p.name in claims}
     asserted = (a.name for action in model.actions for a in action.assertions)
@@ -86,6 +94,7 @@ def write(
     judge = _judge(writer, formulas, numbers)
     elements = sum(map(layout.size, symmetric))
     sizes = {"CLAIMS": len(names), "SYMMETRIC": int(bool(elements)), "ELEMENTS": elements}
+    sizes["ABOUT"] = max(ABOUT, most_elements(model, layout.start, symmetric))
     if sparse:
         sizes |= {"SPARSE": 1, "FEW": 0}
     changed = [action.changed for action in model.actions]
@@ -99,11 +108,11 @@ def write(
                 "const u64 first_state[FULL]", _words(layout, layout.pack(layout.start), sparse)
             ),
             _array("const u64 telling[FULL]", _words(layout, _telling(layout), sparse)),
-            _symmetry(layout) if elements else "",
+            _symmetry(writer) if elements else "",
             *map(_text, _PARTS),
         )
     )
-    common = writer.tables + "\n".join(actions.takers)
+    common = _common(writer, actions.takers)
     return Program(layout, names, _files(layout, sizes, common, functions, judge, main))
 
 
@@ -122,7 +131,9 @@ def write_roaming(model: Model, start: Structure) -> Program:
     writer = Writer(layout)
     functions = _functions(model, Actions(writer, None, {}))
     sizes = {"CLAIMS": 0, "SYMMETRIC": 0, "ELEMENTS": 0, "FEW": 0}
-    return Program(layout, (), _files(layout, sizes, writer.tables, functions, "", _text("roam.h")))
+    return Program(
+        layout, (), _files(layout, sizes, _common(writer), functions, "", _text("roam.h"))
+    )
 
 
 @dataclass(frozen=True)
@@ -154,12 +165,17 @@ def write_graph(layout: Layout, labels: Labels) -> Program:
         + _array("const u8 lasts[STEPS+1]", (str(int(x)) for x in (*labels.lasts, False)))
         + _text("graph.h")
     )
-    common = writer.tables + "\n".join(actions.takers)
+    common = _common(writer, actions.takers)
     return Program(layout, (), _files(layout, sizes, common, functions, "", main))
 
 
 def _functions(model: Model, actions: Actions) -> list[Function]:
     return [f for pair in enumerate(model.actions) for f in actions.functions(*pair)]
+
+
+def _common(writer: Writer, takers: Sequence[str] = ()) -> str:
+    """Return what the functions that `writer` has written need."""
+    return (_text("values.h") if writer.uses_pool else "") + writer.tables + "\n".join(takers)
 
 
 def _files(
@@ -176,6 +192,7 @@ def _files(
         "ACTIONS": len(layout.model.actions),
         "FUNCTIONS": len(functions),
         "SYMBOLS": len(layout.cells),
+        "RANGES": len(layout.ranged),
         **sizes,
     }
     head = "".join(f"#define {name} {size}\n" for name, size in sizes.items()) + _text("steps.h")
@@ -204,6 +221,9 @@ def _inputs(model: Model, layout: Layout) -> int:
 
 def check_size(layout: Layout, sparse: bool = False) -> None:
     """Raise `TooLarge` if states are so large that visiting some of them finds nothing."""
+    for sort in sorted(layout.ranged, key=str):
+        if layout.size(sort) > _RANGE:
+            raise TooLarge(f"`{sort}` has more than {_RANGE:,} values at this size")
     if layout.words > (_SPARSE_WORDS if sparse else _WORDS):
         raise TooLarge(f"a state of this size has {layout.bits:,} bits")
 
@@ -266,30 +286,28 @@ def _words(layout: Layout, bits: int, sparse: bool = False) -> Iterator[str]:
     return (f"[{i}]={word:#x}ull" for i, word in ({0: 0} | held).items())
 
 
-def _symmetry(layout: Layout) -> str:
+def _symmetry(writer: Writer) -> str:
     """Return what symmetry.h has to know of the elements, and of what the bits are about."""
-    first: dict[Sort, int] = {}
-    same_sort = ["0"]
-    for sort in layout.symmetric:
-        first[sort] = len(same_sort)
-        same_sort += [str(first[sort])] * layout.size(sort)
+    layout, about, same_sort = writer.layout, writer.collections.about, ["0"]
+    for sort, first in layout.first_elements.items():
+        same_sort += [str(first)] * layout.size(sort)
     n = max([16, *(len(cells.sizes) + 1 for cells in layout.cells.values())])
     return (
         "typedef struct{u32 start,width,rows;u8 columns;"
-        f"u32 sizes[{n}],strides[{n}];u8 first[{n}];}}"
+        f"u32 sizes[{n}],strides[{n}];short about[{n}];}}"
         "Cells;\n"
         + _array("const u8 same_sort[ELEMENTS+1]", same_sort)
-        + _array("const Cells cells[SYMBOLS]", (_cells(c, first) for c in layout.cells.values()))
+        + _array("const Cells cells[SYMBOLS]", (_cells(c, about) for c in layout.cells.values()))
     )
 
 
-def _cells(cells: Cells, first: Mapping[Sort, int]) -> str:
+def _cells(cells: Cells, about: Callable[[Sort], int]) -> str:
     sorts: Sequence[Sort] = cells.symbol.arguments
     sizes, strides, width, rows = cells.sizes, cells.strides, cells.width, cells.count
     if cells.spread:  # the value is one more column
         sorts, sizes = (*sorts, cells.symbol.result), (*sizes, width)
         strides = (*(stride * width for stride in strides), 1)
         width, rows = 1, rows * width
-    lists = (sizes, strides, [first.get(sort, 0) for sort in sorts])
+    lists = (sizes, strides, [about(sort) for sort in sorts])
     shown = ",".join("{" + (",".join(map(str, values)) or "0") + "}" for values in lists)
     return f"{{{cells.start},{width},{rows},{len(sizes)},{shown}}}"

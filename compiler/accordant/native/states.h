@@ -11,7 +11,7 @@
 #define RECORD (SMALL ? W + 1 : SPARSE ? PAIRS(W) : W + D + 1) /* words of a state in a block at most */
 #define BLOCK (RECORD * 4 > 8192 && !SPARSE ? RECORD * 4 : 8192) /* or more, for one sparse state */
 #define KEPT_HITS 32
-#define MANY (1 << 16)                          /* steps between two looks at the clock */
+#define MANY (1 << 16)                          /* ticks of a state before it may be left */
 #define TAG_SHIFT 52
 #define LAST_TAG 4095
 #define FROM ((1ull << TAG_SHIFT) - 1)
@@ -32,13 +32,13 @@ static struct {
     u64 depth, level_states, frontier_memory;
     int64_t file_end;
     int file, keep, threads, hurry;
-    double until;
+    double until, deadline;
     Worker *workers[64];
     APART volatile int stop; int full, problem, hit;
     APART u64 count;
     APART u64 taken, in_memory;
     u64 *met, width, spread, begun, dropped, narrowed;   /* see `goes_on` */
-    u64 limited;                                /* whether a step has left the range of integers */
+    u64 limited;                                /* whether a step has left the instance's ranges */
     pthread_mutex_t lock;
     Hit hits[CLAIMS + 1][KEPT_HITS];
 } E;

@@ -67,6 +67,15 @@ INLINE void set_word(u64 *s, u32 i, u64 x) {
     if (SPARSE) s[W + (i >> 6)] = (s[W + (i >> 6)] & ~(1ull << (i & 63))) | (u64)(x != 0) << (i & 63);
 }
 
+/* Sequences of numbers, each `kept` once after its length; see values.h. */
+typedef struct { Int *at; u32 count, room; } Stack;
+typedef struct { Stack kept, work; u32 *slots, mask; } Pool;
+
+INLINE void free_pool(Pool *pool) {
+    free(pool->kept.at), free(pool->work.at), free(pool->slots);
+    memset(pool, 0, sizeof *pool);
+}
+
 typedef struct Worker {
     u64 s[FULL], print, raw;                    /* the state whose steps are taken */
     u64 t[SMALL ? 1 : FULL];                    /* large states: the next one, made in place */
@@ -75,7 +84,8 @@ typedef struct Worker {
     int mode, at_wall;
     u32 action, head, tail;
     u64 generated, found, all;                  /* all: with those that differ in names alone */
-    u64 taken, enough, least, again;            /* see `look_at_clock` */
+    u64 ticks, begun, least, again;             /* see `look_at_clock` */
+    Pool pool;
     jmp_buf late;
     Waiting waiting[WAITING];
     Block *in, *out;
@@ -91,8 +101,18 @@ typedef struct { Action take; u32 number; } Numbered;
 extern SHARED u64 asked[ACTIONS + 1][CW];       /* the claims to look at after each action */
 SHARED void successor(Worker *w, u64 *t, u32 action);
 SHARED void left_range(Worker *w, u64 *t);      /* in its place, if the step has no next state */
+SHARED void look_at_clock(Worker *w);           /* may leave the present state by `late` */
 SHARED void broken(Worker *w, u64 print, u32 claim);
 SHARED void judge(Worker *w, const u64 *s, u64 print, const u64 *ask);
+
+static inline double seconds(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec + now.tv_nsec * 1e-9;
+}
+
+/* Count a step, or a round of a long loop in a guard. */
+INLINE void tick(Worker *w) { if (++w->ticks % 1024 == 0) look_at_clock(w); }
 
 INLINE u32 word(u32 i) { return W == 1 ? 0 : i >> 6; }
 INLINE int bit(const u64 *s, u32 i) { return s[word(i)] >> (i & 63) & 1; }
@@ -135,6 +155,9 @@ static inline u32 next_bit(const u64 *s, u32 i, u32 end) {
     }
     return j * 64 + __builtin_ctzll(x);
 }
+
+/* The place of the one bit that is set among n. */
+INLINE int one_of(const u64 *s, u32 i, u32 n) { return next_bit(s, i, i + n) - i; }
 
 INLINE void write_bits(Worker *w, u64 *t, u32 i, u64 mask, u64 value) {
     set_word(t, word(i), (t[word(i)] & ~(mask << (i & 63))) | value << (i & 63));

@@ -22,17 +22,40 @@ static u64 fingerprint(const u64 *s) {
 
 #if SYMMETRIC
 
-#define ABOUT 7                                 /* elements that one fact is about at most */
-
-/* Written for the instance: `cells`, where the bits of each symbol are, with the number of the first
-   element of each column's sort, 0 if it is not symmetric; and `same_sort`, the first element of the
-   sort of each element. */
+/* Written for the instance: ABOUT, how many elements one fact is about at most; `cells`, where the
+   bits of each symbol are; and `same_sort`, the first element of the sort of each element. What a
+   column is `about` is the number of the first element of its sort, 0 if that is not symmetric, and
+   -1 - n for the lists or maps of `ranges[n]` if they hold symmetric elements. */
 
 typedef struct { u64 key; u8 count, at[ABOUT]; } Fact;
 static Fact facts[W * 64];
 static u64 shared[W];                           /* bits that are about several elements */
 static int any_shared = SPARSE;
 static u8 prepared[W];
+
+/* Add a column's value to a fact. Its elements count by the order in which they first occur. */
+static void add_column(Fact *fact, int about, u64 place) {
+    if (about > 0) {
+        u32 element = about + place, again = 0;
+        if (element > ELEMENTS || same_sort[element] != about) return; /* a bit that pads a value */
+        while (again < fact->count && fact->at[again] != element) again++;
+        fact->key = scrambled(fact->key + again + 1);
+        if (again == fact->count) fact->at[fact->count++] = element;
+        return;
+    }
+#if RANGES
+    const Range *r = ranges + (about ? -1 - about : 0);
+    if (about && place < r->size) {
+        u32 count = length_of(0, r, place);
+        fact->key = scrambled(fact->key + count + 77);
+        for (u32 i = 0; i < count; i++)
+            for (int k = 0; k < r->columns; k++)
+                add_column(fact, r->about[k], element_at(0, r, place, i, k));
+        return;
+    }
+#endif
+    fact->key = scrambled(fact->key + place + 77);
+}
 
 /* Find out what the bits of a word are about. Several workers may do so at once, with one result. */
 static void prepare_word(u32 i) {
@@ -42,16 +65,8 @@ static void prepare_word(u32 i) {
         for (u32 at = start > i * 64 ? start : i * 64; at < end && at < i * 64 + 64; at++) {
             u32 row = (at - start) / cells[c].width, b = (at - start) % cells[c].width;
             Fact fact = {scrambled((c + 1) * 0x9E3779B97F4A7C15ull + b + 1), 0, {0}};
-            for (u32 k = 0; k < cells[c].columns; k++) {
-                u32 place = row / cells[c].strides[k] % cells[c].sizes[k];
-                if (cells[c].first[k]) {
-                    u32 element = cells[c].first[k] + place, again = 0;
-                    while (again < fact.count && fact.at[again] != element) again++;
-                    fact.key = scrambled(fact.key + again + 1);
-                    if (again == fact.count) fact.at[fact.count++] = element;
-                } else
-                    fact.key = scrambled(fact.key + place + 77);
-            }
+            for (u32 k = 0; k < cells[c].columns; k++)
+                add_column(&fact, cells[c].about[k], row / cells[c].strides[k] % cells[c].sizes[k]);
             facts[at] = fact;
             several |= (u64)(fact.count > 1) << (at & 63);
         }

@@ -7,18 +7,32 @@ other can.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
 from itertools import pairwise
 
-from accordant.finite.integers import lookup
+from accordant.finite.integers import lookup, with_own_integers
+from accordant.finite.ranges import (
+    Lists,
+    Maps,
+    Range,
+    collection_sorts,
+    column_sorts,
+    size_of,
+    sorts_inside,
+)
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import leaves
-from accordant.model.sorts import SetSort
+from accordant.model.sorts import MapSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort, Symbol
+from accordant.native.layout import SPREAD
 
 ABOUT = 7
-"""Elements that one row can be about; the same number as in symmetry.h."""
+"""Elements that a fact of symmetry.h has room for at least; an instance may need more."""
+
+_ELEMENTS = 255
+"""Elements of all symmetric sorts at most: symmetry.h numbers them with a byte."""
 
 Renaming = Mapping[Sort, Callable[[Value], Value]]
 
@@ -29,18 +43,51 @@ def symmetric_sorts(model: Model, start: Structure, *, counted: bool = True) -> 
     Without `counted`, `start` may tell them apart: what can happen in a state does not depend on
     where a visit began. But how many states differ in names alone is not known then.
     """
-    found = []
+    found: list[Sort] = []
+    start = with_own_integers(start)
+    fixed, room = _unordered(model, start), _ELEMENTS
     for declaration in model.sorts:
         sort = declaration.sort
-        if declaration.symmetric and len(start.carriers[sort]) > 1:
-            swaps = (_swap(model, sort, pair) for pair in pairwise(start.carriers[sort]))
+        if declaration.symmetric and 1 < len(start.carriers[sort]) <= room and sort not in fixed:
+            swaps = (_swap(model, start, sort, pair) for pair in pairwise(start.carriers[sort]))
             if all(_keeps(model, start, renaming, counted) for renaming in swaps):
                 found.append(sort)
-    columns = (sum(a in found for a in (*s.arguments, s.result)) for s in model.symbols)
-    return tuple(found) if max(columns, default=0) <= ABOUT else ()
+                room -= len(start.carriers[sort])
+    return tuple(found)
 
 
-def _swap(model: Model, sort: Sort, pair: tuple[Value, Value]) -> Renaming:
+def most_elements(model: Model, start: Structure, symmetric: Collection[Sort]) -> int:
+    """Return how many different elements of some sorts one row and its value can have."""
+    declared = collection_sorts(model)
+
+    def inside(sort: Sort) -> int:
+        values = start.carriers.get(sort)
+        if not isinstance(values, Lists | Maps):
+            return sort in symmetric
+        rows = values.longest if isinstance(values, Lists) else values.keys
+        return rows * sum(map(inside, column_sorts(declared[sort])))
+
+    most = max((sum(map(inside, (*s.arguments, s.result))) for s in model.symbols), default=0)
+    return min(most, sum(len(start.carriers[sort]) for sort in symmetric))
+
+
+def _unordered(model: Model, start: Structure) -> frozenset[Sort]:
+    """Return the sorts inside stored lists and maps whose elements must keep their names.
+
+    A fact names its elements in a fixed order, which the keys of a map do not have. The value of a
+    function is a fact only if it has a bit of its own. Quorums are not looked into.
+    """
+    declared = collection_sorts(model)
+    changing = [symbol for symbol in model.symbols if symbol.mutable]
+    stored = sorts_inside(model, *(sort for s in changing for sort in (*s.arguments, s.result)))
+    keys = [s for d in model.sorts_of(MapSort) if d.sort in stored for s in leaves(d.key)]
+    results = {symbol.result for symbol in changing} & declared.keys()
+    large = [sort for sort in results if size_of(start.carriers[sort]) > SPREAD]
+    quorums = [quorum.of for quorum in model.quorums if quorum.of in declared]
+    return sorts_inside(model, *keys, *large, *quorums)
+
+
+def _swap(model: Model, start: Structure, sort: Sort, pair: tuple[Value, Value]) -> Renaming:
     """Return what each sort's elements become when two elements of `sort` change names."""
     one, other = pair
 
@@ -55,7 +102,13 @@ def _swap(model: Model, sort: Sort, pair: tuple[Value, Value]) -> Renaming:
     for declaration in model.sorts_of(SetSort):
         if sort in leaves(declaration.element):
             renaming[declaration.sort] = _in_rows(leaves(declaration.element), sort, renamed)
-    return renaming
+
+    def inside(of: Sort, value: Value) -> Value:
+        if isinstance(values := start.carriers.get(of), Range):
+            return values.mapped(value, inside)
+        return renaming[of](value) if of in renaming else value
+
+    return renaming | {of: partial(inside, of) for of in collection_sorts(model)}
 
 
 def _in_rows(
@@ -78,7 +131,7 @@ def _members(value: Value) -> frozenset[Value]:
 
 def _keeps(model: Model, start: Structure, renaming: Renaming, initial: bool) -> bool:
     """Whether the rigid symbols, and the `initial` state, stay the same under other names."""
-    composite = [d.sort for d in model.sorts if d.composite and d.sort in renaming]
+    composite = {d.sort for d in model.sorts if d.composite and d.sort in renaming}
 
     def renamed(symbol: Symbol, row: Row) -> Row:
         return tuple(
@@ -87,7 +140,7 @@ def _keeps(model: Model, start: Structure, renaming: Renaming, initial: bool) ->
         )
 
     for symbol in model.symbols:
-        if symbol.mutable and any(s in composite for s in (*symbol.arguments, symbol.result)):
+        if symbol.mutable and sorts_inside(model, *symbol.arguments, symbol.result) & composite:
             return False  # the rows of sets would have to be told apart by what is in the sets
         if symbol.mutable and not initial:
             continue

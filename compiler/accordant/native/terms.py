@@ -4,13 +4,15 @@ Every element is its place in its carrier, so a variable is a small number, an o
 the next value is one more. Where a quantifier ranges over one sort, and what it asks of an element
 is a matter of rows that lie next to each other, all elements are asked at once: their answers are
 the bits of a word. That a set has a quorum in it is then one look into a table. Integers are the
-exception: they are their values (see `integers`).
+exception: they are their values (see `integers`). So are lists and maps outside their range, whose
+numbers come after its places (see values.h).
 """
 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
+from math import prod
 from typing import assert_never
 
 from accordant.finite.evaluate import carrier
@@ -29,10 +31,13 @@ from accordant.model.term import (
     Iff,
     Implies,
     Ite,
+    Join,
     Not,
     Number,
+    Operation,
     Or,
     Quantified,
+    Sort,
     Sum,
     Symbol,
     Term,
@@ -41,8 +46,10 @@ from accordant.model.term import (
     conjuncts,
     free_variables,
 )
+from accordant.native.build import TooLarge
+from accordant.native.collections import Collections
 from accordant.native.integers import Integers
-from accordant.native.layout import WORD, Layout
+from accordant.native.layout import SPREAD, WORD, Cells, Layout
 
 Names = Mapping[Var, str]
 """The C names of the variables that have a value."""
@@ -54,12 +61,15 @@ _TABLE = 16
 class Terms(ABC):
     """Writes C for one instance, and collects the tables that this needs.
 
-    `definitions` are formulas that got a name, since they occur more than once.
+    `definitions` are formulas that got a name, since they occur more than once. `uses_pool`:
+    whether the text written so far needs values.h.
     """
 
     def __init__(self, layout: Layout) -> None:
         self.layout = layout
         self.integers = Integers(layout)
+        self.collections = Collections(layout)
+        self.uses_pool = bool(self.collections.numbers)
         self.normalizer = Normalizer()
         self.definitions: dict[Var, Term] = {}
         self._tables: dict[str, str] = {}
@@ -69,8 +79,11 @@ class Terms(ABC):
     @property
     def tables(self) -> str:
         """The tables that the text written so far looks into."""
-        return self.integers.text + "".join(
-            f"static const {text} = {{{data}}};\n" for data, text in self._tables.items()
+        ranges = self.collections.text if self.collections.numbers else ""
+        return (
+            self.integers.text
+            + ranges
+            + "".join(f"static const {text} = {{{data}}};\n" for data, text in self._tables.items())
         )
 
     def fresh(self, letter: str = "v") -> str:
@@ -118,6 +131,12 @@ class Terms(ABC):
                 total = self.total(term, names)
                 self.integers.magnitude(term)
                 return total
+            case Join():
+                return self.total(term, names)
+            case Operation(arguments=arguments):
+                values = [self.expression(argument, names) for argument in arguments]
+                self.integers.note_operation(term)
+                return self.collections.operation(term, values)
             case Implies() | Quantified():
                 raise AssertionError("not in normal form")
         assert_never(term)
@@ -135,22 +154,38 @@ class Terms(ABC):
         strides = [stride * cells.width for stride in cells.strides]
         return _sum(cells.start, arguments, strides)
 
-    def places(self, symbol: Symbol, values: Sequence[str]) -> tuple[str, list[str], list[str]]:
-        """Return declarations, the places of a row, and the names of those that are of integers."""
-        text, row, own = "", list(values), []
+    def places(
+        self, symbol: Symbol, values: Sequence[str]
+    ) -> tuple[str, list[str], dict[str, int]]:
+        """Return declarations, the places of a row, and those that may lie outside their range.
+
+        Each of the latter comes with the size of the range.
+        """
+        text, row, own = "", list(values), {}
         for column, sort in enumerate(symbol.arguments):
-            if sort == INT:
+            if sort in self.layout.computed:
                 row[column] = self.fresh("p")
-                own.append(row[column])
-                text += f"const int {row[column]}=place_of({values[column]});"
+                own[row[column]] = self.layout.size(sort)
+                text += f"const int {row[column]}={self.place(sort, values[column])};"
         return text, row, own
+
+    def place(self, sort: Sort, value: str) -> str:
+        """Return C for the place of a value; outside a range it is not less than the size."""
+        return f"place_of({value})" if sort == INT else value
+
+    def field(self, cells: Cells, bit: str) -> str:
+        """Return C for the place of the value of a function that begins at a bit."""
+        if cells.width >= WORD:
+            return f"one_of(s,{bit},{cells.width})"
+        value = f"FIELD({bit},{cells.width})"
+        return f"FIRST({value})" if cells.spread else value
 
     def read(self, symbol: Symbol, values: Sequence[str]) -> str:
         """Return C for the value of a symbol at a row."""
         declarations, row, own = self.places(symbol, values)
         found = self._apply(symbol, row)
         if symbol.result == BOOL:
-            found = "".join(f"{place}<{self.integers.size}&&" for place in own) + found
+            found = "".join(f"{place}<{size}&&" for place, size in own.items()) + found
         elif symbol.result == INT:
             found = f"value_at({found})"
         return f"({{{declarations}{found};}})" if own else found
@@ -161,8 +196,7 @@ class Terms(ABC):
             return self._constant(symbol)(arguments)
         if symbol.result == BOOL:
             return f"BIT({self.bit(symbol, arguments)})"
-        value = f"FIELD({self.bit(symbol, arguments)},{cells.width})"
-        return f"FIRST({value})" if cells.spread else value
+        return self.field(cells, self.bit(symbol, arguments))
 
     def table(self, kind: str, data: Sequence[int]) -> str:
         """Return the name of a table of constants."""
@@ -181,8 +215,10 @@ class Terms(ABC):
     def _meaning(self, symbol: Symbol) -> Callable[[Sequence[str]], str]:
         """Return how the value of a symbol that never changes is written."""
         layout, start = self.layout, self.layout.start
-        rows = layout.rows(symbol)
         sizes = layout.sizes(symbol)
+        if not layout.ranged.isdisjoint(symbol.arguments) and prod(sizes) > SPREAD:
+            raise TooLarge(f"the constant {symbol} has too many rows")
+        rows = layout.rows(symbol)
         strides = [1] * len(sizes)
         for i in range(len(sizes) - 1, 0, -1):
             strides[i - 1] = strides[i] * sizes[i]
@@ -214,7 +250,7 @@ class Terms(ABC):
         None where the elements have to be asked one by one.
         """
         size = self.layout.size(variable.sort)
-        if size > WORD or variable.sort == INT:
+        if size > WORD or variable.sort in self.layout.computed:
             return None
         full = f"{hex((1 << size) - 1)}ull"
         if variable not in free_variables(term):
@@ -226,7 +262,9 @@ class Terms(ABC):
                 if column is None or any(variable in free_variables(a) for a in others):
                     return None
                 cells = self.layout.cells[symbol]
-                if cells.strides[column] != 1 or INT in symbol.arguments:
+                if cells.strides[column] != 1 or not self.layout.computed.isdisjoint(
+                    symbol.arguments
+                ):
                     return None
                 row = [
                     "0" if i == column else self.expression(a, names)
@@ -282,7 +320,7 @@ class Terms(ABC):
         if len(rest) != len(parts) - 1 or any(quorum in free_variables(part) for part in rest):
             return None
         size = self.layout.size(node.sort)
-        if size > _TABLE or node.sort == INT:
+        if size > _TABLE or node.sort in self.layout.computed:
             return None
         start = self.layout.start
         sets: dict[object, int] = dict.fromkeys(carrier(start, quorum.sort), 0)
@@ -297,8 +335,8 @@ class Terms(ABC):
         return f"{self.table('u8', free)}[{outside}]"
 
     @abstractmethod
-    def total(self, term: Sum, names: Names) -> str:
-        """Return C for a sum."""
+    def total(self, term: Sum | Join, names: Names) -> str:
+        """Return C for a sum or a join."""
 
     @abstractmethod
     def search(self, variables: Sequence[Var], terms: Sequence[Term], names: Names) -> str:

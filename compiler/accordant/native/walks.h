@@ -38,7 +38,6 @@ int walk(u64 seed, u32 steps, u64 states, u32 patience, double time) {
     w->random = seed * 0x9E3779B97F4A7C15ull + 0x1234567;
     for (int i = 0; i < 8; i++) chance(w);
     E.until = seconds() + time;
-    w->taken = w->enough = 0;
     if (setjmp(w->late)) {
         w->mode = SEARCH;
         return RUNNING;

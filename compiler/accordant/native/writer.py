@@ -13,9 +13,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
-from accordant.finite.integers import sources
+from accordant.finite.bounds import contributes, spans
 from accordant.finite.joins import Conjunct, components, parts_of
 from accordant.finite.normal import support
+from accordant.model.forms import instantiate
 from accordant.model.system import Content
 from accordant.model.term import (
     BOOL,
@@ -25,6 +26,7 @@ from accordant.model.term import (
     Apply,
     Equal,
     Iff,
+    Join,
     Not,
     Quantified,
     Sum,
@@ -34,7 +36,7 @@ from accordant.model.term import (
     conjuncts,
     free_variables,
 )
-from accordant.native.build import TooLarge
+from accordant.native.guards import Guards
 from accordant.native.integers import c_type
 from accordant.native.layout import WORD, Layout
 from accordant.native.terms import Names, Terms
@@ -46,8 +48,14 @@ _HELD = 0.1
 """The guess for how many of its rows a large relation has."""
 
 
-_OUTSIDE = 1 << 14
-"""Values outside the range that a loop over integers may have; they are on the stack."""
+_LIST = 3.0
+"""The guess for how many positions or prefixes a list has."""
+
+_GATHERED = 1e6
+"""The cost of gathering the values of a variable from its guards: any other loop comes first."""
+
+_UNTIMED = 1 << 10
+"""Rounds of an action's loops up to which they do not look at the clock."""
 
 
 @dataclass(slots=True)
@@ -61,6 +69,7 @@ class _Search:
     contents: list[Content]
     lines: list[str]
     depth: int = 0
+    rounds: int = 1
 
     def emit(self, line: str) -> None:
         self.lines.append(line)
@@ -73,15 +82,16 @@ class _Search:
 class Writer(Terms):
     """Writes C for one instance. `sparse`: whether its relations have few of their rows.
 
-    `read_by`: terms in which an integer variable has sources, besides the conjuncts of its search.
-    `keys`: arguments of a keyed function that is being written, which also take `OTHER`.
+    `read_by`: terms in which a guarded variable has sources, besides the conjuncts of its search.
     """
 
     def __init__(self, layout: Layout, sparse: bool = False) -> None:
         super().__init__(layout)
         self._sparse = sparse
         self.read_by: dict[Var, Term] = {}
-        self.keys: set[Var] = set()
+        self.guards = Guards(self)
+        self.keys = self.guards.keys
+        self._relevant: dict[Var, Term] = {}
 
     # --- searches -----------------------------------------------------------------------------
 
@@ -91,18 +101,26 @@ class Writer(Terms):
         loops = self.solve(terms, variables, names, lambda _: f"{result}=1;goto {out};")
         return f"({{int {result}=0;{loops}{out}:;{result};}})"
 
-    def total(self, term: Sum, names: Names) -> str:
-        """Return C for a sum."""
+    def total(self, term: Sum | Join, names: Names) -> str:
+        """Return C for a sum or a join."""
         result, body = self.fresh("r"), term.body
         self.read_by |= dict.fromkeys(term.variables, body)
+        self._relevant |= dict.fromkeys(term.variables, contributes(body))
         # A search through the witnesses of a quantifier would count a summand more than once.
         guides = [part for part in conjuncts(support(body)) if not isinstance(part, Quantified)]
 
         def add(inner: Names) -> str:
-            return f"{result}+={self.expression(body, inner)};"
+            value = self.expression(body, inner)
+            if isinstance(term, Sum):
+                return f"{result}+={value};"
+            return f"PUSH({inner[term.variables[0]]});PUSH({value});"
 
         loops = self.solve(guides, term.variables, names, add, term.variables)
-        return f"({{Int {result}=0;{loops}{result};}})"
+        if isinstance(term, Sum):
+            return f"({{Int {result}=0;{loops}{result};}})"
+        self.integers.length(term)
+        whole = f"joined({self.collections.range(term.sort)},{result})"
+        return f"({{const u32 {result}=TOP;{loops}{whole};}})"
 
     def solve(
         self,
@@ -112,11 +130,13 @@ class Writer(Terms):
         leaf: Callable[[Names], str],
         outputs: Collection[Var] = (),
         contents: Sequence[Content] = (),
+        timed: bool = False,
     ) -> str:
         """Return a statement that runs the code of `leaf` at every solution for `variables`.
 
         `terms` are in normal form. Of variables that are not among the `outputs` it is only asked
-        whether there are some. `contents` determine some of the variables.
+        whether there are some. `contents` determine some of the variables. `timed`: long loops
+        look at the clock, and may be left when time is up.
         """
         pending, unbound = self._conjuncts(terms, variables)
         # A content needs values of the variables that it mentions, even if nothing else does.
@@ -137,6 +157,8 @@ class Writer(Terms):
                 break
             if not self._assign(search):
                 self._loop(search)
+                if timed and search.rounds > _UNTIMED:
+                    search.emit("tick(w);")
         search.emit(leaf(search.names))
         return "".join(search.lines) + "}" * (search.depth - 1) + "}while(0);"
 
@@ -280,7 +302,7 @@ class Writer(Terms):
                 continue
             now = {*known, variable}
             tests = sum(self._ready(c, now) for c in search.pending)
-            cost = self.layout.size(variable.sort) * _SELECTIVE**tests
+            cost = self._cost(variable, search) * _SELECTIVE**tests
             if best is None or cost < best[0]:
                 best = (cost, variable)
         for conjunct in search.pending:
@@ -290,49 +312,43 @@ class Writer(Terms):
         assert best is not None, "only contents are left, and none of them can be read"
         if isinstance(best[1], Conjunct):
             self._rows(best[1], search)
-        elif best[1].sort == INT:
+            return
+        search.rounds *= self.layout.size(best[1].sort)
+        if best[1].sort in self.layout.computed:
             terms = [c.term for c in search.pending]
             formulas = (*self.definitions.values(), *(c.formula for c in search.contents))
             terms += map(self.normalizer.formula, formulas)
             terms += [self.read_by[v] for v in search.unbound if v in self.read_by]
             name = self.fresh()
-            search.loop(self._each(best[1], name, terms, search.names, frozenset())[0])
+            holding = self._holding(best[1], search)
+            search.loop(self.guards.loop(best[1], name, terms, holding, search.names))
+            search.rounds = max(search.rounds, self.integers.counts[best[1]])
             self._bound(best[1], name, search)
         else:
             self._elements(best[1], search)
 
-    def _each(
-        self, variable: Var, name: str, terms: Sequence[Term], names: Names, waiting: frozenset[Var]
-    ) -> tuple[str, int]:
-        """Return the head of a loop over the values that can matter, and their number at most.
+    def _holding(self, variable: Var, search: _Search) -> list[Term]:
+        """Return the formulas that every solution for a variable satisfies."""
+        found = [c.term for c in search.pending]
+        named = {v: f for v, f in self.definitions.items() if variable in free_variables(f)}
+        if named:
+            found = [self.normalizer.formula(instantiate(term, named)) for term in found]
+        return [*found, *([self._relevant[variable]] if variable in self._relevant else ())]
 
-        Those of an integer are the range, and the values outside it that equations in `terms` give.
-        `waiting`: variables whose values depend on this one, so it can't depend on them.
-        """
-        size, waiting = self.layout.size(variable.sort), waiting | {variable}
-        if variable.sort != INT:
-            return f"for(int {name}=0;{name}<{size};{name}++){{", size
-        inside = size + (variable in self.keys and len(waiting) == 1)
-        extra, count, at = self.fresh("x"), self.fresh("n"), self.fresh("i")
-        text, most = "", 0
-        for term in sources(variable, terms).equals:
-            unbound = sorted(free_variables(term) - names.keys(), key=lambda v: v.name)
-            if not waiting.isdisjoint(unbound):
-                continue
-            inner, times = dict(names), 1
-            for other in unbound:
-                inner[other] = self.fresh()
-                head, number = self._each(other, inner[other], terms, names, waiting)
-                text, times = text + head, times * number
-            text += f"{count}=with_value({extra},{count},{self.expression(term, inner)});"
-            text, most = text + "}" * len(unbound), most + times
-            self.integers.note(variable, term)
-        if most > _OUTSIDE:
-            raise TooLarge("an equation gives an integer variable too many values")
-        self.integers.outside[variable] = max(most, self.integers.outside.get(variable, 0))
-        head = f"for(int {at}=0;{at}<{inside}+{count};{at}++){{"
-        value = f"const Int {name}={at}<{inside}?value_at({at}):{extra}[{at}-{inside}];"
-        return f"Int {extra}[{most + 1}];int {count}=0;{text}{head}{value}", size + most
+    def _cost(self, variable: Var, search: _Search) -> float:
+        """Return the guess for how many values a loop over a variable has."""
+        size, known = self.layout.size(variable.sort), search.names.keys()
+        if variable.sort not in self.layout.computed:
+            return size
+        holding = self._holding(variable, search)
+        if self.guards.is_limited(variable, holding, known):
+            return _LIST
+        if variable.sort == INT and variable in self.guards.inputs:
+            return size
+        if variable.sort == INT:
+            far = spans(variable, holding, known, self.layout.computed)
+            return _GATHERED if any(not span.free <= known for span in far) else size
+        return max(size, _GATHERED) if variable in self.guards.inputs else _GATHERED
 
     def _ready(self, conjunct: Conjunct, known: Collection[Var]) -> bool:
         return all(
@@ -370,7 +386,7 @@ class Writer(Terms):
         if term.symbol.result != BOOL or conjunct.free & (set(locked) - search.names.keys()):
             return None
         targets = [a for a in term.arguments if a in search.unbound]
-        least = 1 if any(target.sort == INT for target in targets) else 2
+        least = 1 if any(target.sort in self.layout.computed for target in targets) else 2
         if len(set(targets)) < max(least, len(targets)):
             return None
         for argument in term.arguments:
@@ -382,7 +398,8 @@ class Writer(Terms):
         combinations = 1
         for target in targets:
             combinations *= self.layout.size(target.sort)
-        return max(1.0, combinations * _HELD) + rows / WORD
+        cost = max(1.0, combinations * _HELD) + rows / WORD
+        return min(cost, _LIST) if any(t.sort in self.layout.ranged for t in targets) else cost
 
     def _range(self, term: Apply, search: _Search) -> tuple[list[int], int]:
         """Return the arguments that are known and vary slowest, and how many rows they leave."""
@@ -412,10 +429,10 @@ class Writer(Terms):
             if a not in search.unbound
         }
         for column in known:
-            if term.arguments[column].sort == INT:
+            if (sort := term.arguments[column].sort) in self.layout.computed:
                 place = self.fresh("p")
-                search.emit(f"const int {place}=place_of({known[column]});")
-                search.emit(f"if({place}=={self.integers.size})continue;")
+                search.emit(f"const int {place}={self.place(sort, known[column])};")
+                search.emit(f"if({place}>={self.layout.size(sort)})continue;")
                 known[column] = place
         row = [known[i] if i in fixed else "0" for i in range(len(term.arguments))]
         begin, at = self.fresh("b"), self.fresh("i")
@@ -434,3 +451,5 @@ class Writer(Terms):
             else:
                 assert isinstance(argument, Var)
                 self.bind(argument, f"value_at({value})" if argument.sort == INT else value, search)
+                size = self.layout.size(argument.sort)
+                self.integers.counts[argument] = max(size, self.integers.counts.get(argument, 0))

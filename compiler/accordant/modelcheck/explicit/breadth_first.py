@@ -16,6 +16,7 @@ from typing import IO, TypeAlias
 
 from accordant.cache.keys import platform_name
 from accordant.cache.store import Store
+from accordant.deadline import Deadline
 from accordant.finite.priority import Rivals
 from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
@@ -48,7 +49,8 @@ class Visit(ABC):
     """The states that can be reached from `start`, as far as they were visited.
 
     `doubts`: levels on which a claim is broken in its instance alone, after which it is looked at
-    no more.
+    no more. `deadline`: a `run` may take longer than it is asked to, in order to finish a state
+    with very many steps, but not past this.
     """
 
     doubts = 3
@@ -63,6 +65,7 @@ class Visit(ABC):
         self._told: Collection[str] = ()
         self._ends: frozenset[str] | set[str] = frozenset()
         self._rivals = Rivals(model)
+        self.deadline = Deadline(None)
 
     def run(self, seconds: float) -> tuple[Stop, tuple[Broken, ...]]:
         """Go on for about so long; return why it stopped, and what is broken on a level.
@@ -202,17 +205,19 @@ class NativeVisit(Visit):
         return "\0".join((platform_name(), *self.program.files))
 
     def _go_on(self, seconds: float) -> Stop:
+        self.engine.set_deadline(self.deadline.remaining)
         if not self.engine.limits.quick:
             return self.engine.run(seconds)
         until = time.monotonic() + seconds
         stop = self.engine.run(min(seconds, self._quick))
         self._quick -= time.monotonic() - (until - seconds)
-        if stop is not Stop.TIME or self._quick > 0:
+        if stop is not Stop.TIME or self._quick > 0 or self.deadline.remaining <= 0:
             return stop
         # There are many states: begin again, faster.
         self.engine.close()
         self.engine = Engine(self.program, self._limits)
         self.engine.go_on(self._ignored, self._told, self._ends)
+        self.engine.set_deadline(self.deadline.remaining)
         return self.engine.run(max(0.01, until - time.monotonic()))
 
     def _forget(self) -> None:
@@ -279,7 +284,7 @@ class EvaluatedVisit(Visit):
         self._states = [start]
         self._parents: list[tuple[int, Step] | None] = [None]
         self._depths = [0]
-        self._seen = {self._layout.pack(start)}
+        self._seen = {self._layout.key(start)}
         self._steps = 0
         self._next = 0
         self._broken: list[tuple[str, list[Step]]] = []
@@ -330,6 +335,9 @@ class EvaluatedVisit(Visit):
                 self._dropped = True
                 continue
             for action, arguments, after in machine(self.model).successors(state):
+                if self.deadline.remaining <= 0:
+                    self._next = number
+                    return Stop.TIME
                 if self._rivals.take(state, action, arguments):
                     continue
                 self._steps += 1
@@ -341,9 +349,9 @@ class EvaluatedVisit(Visit):
                 if not self._layout.fits(after):
                     self._limited = True
                     continue
-                bits = self._layout.pack(after)
-                if bits not in self._seen:
-                    self._seen.add(bits)
+                key = self._layout.key(after)
+                if key not in self._seen:
+                    self._seen.add(key)
                     self._states.append(after)
                     self._parents.append((number, step))
                     self._depths.append(self._depths[number] + 1)

@@ -36,7 +36,7 @@ from accordant.verdict import Reachable
 _SETS = 256
 """How many sets of one type there may be in an instance, for all of them to be there."""
 
-_GREATEST = Sizes(role=6, opaque=3, ordered=8, integer=6)
+_GREATEST = Sizes(role=6, opaque=3, ordered=8, integer=6, length=6)
 """How far instances grow that nobody asked for."""
 
 _SLICE = 0.25
@@ -49,7 +49,7 @@ class Visited:
 
     `states`: as they are counted by hand; `distinct`: those that differ in more than names.
     `missing` says in words what the instance lacks of what the spec allows, if anything.
-    `limited`: whether a step was left out because it would store an integer outside the range.
+    `limited`: whether a step was left out because it would store a value outside its range.
     """
 
     scope: Scope
@@ -113,7 +113,7 @@ def instances(model: Model, sizes: Mapping[str, int] | None = None) -> Iterator[
     They end where nothing grows any more.
     """
     given = dict(sizes or {})
-    least, seen = Sizes(role=1, opaque=1, ordered=2, integer=1), set[Scope]()
+    least, seen = Sizes(role=1, opaque=1, ordered=2, integer=1, length=1), set[Scope]()
     ranges = [range(low, high + 1) for low, high in zip(least, _GREATEST, strict=True)]
     sizes_in_order = (Sizes(*numbers) for numbers in sorted(product(*ranges), key=sum))
     for chosen in dict.fromkeys(tuple(one.by_name(model, given).items()) for one in sizes_in_order):
@@ -125,11 +125,12 @@ def instances(model: Model, sizes: Mapping[str, int] | None = None) -> Iterator[
 
 
 def begin(
-    model: Model, scope: Scope, *, in_turn: bool = False
+    model: Model, scope: Scope, *, in_turn: bool = False, deadline: Deadline | None = None
 ) -> tuple[list[Structure], str | None]:
     """Return the initial states of an instance, and in words what it lacks, if anything.
 
     `in_turn`: ordered values are owned by one node after the other, as code makes them.
+    Raises `OutOfTime`.
     """
     known: dict[Sort, tuple[Value, ...]] = dict(carriers(model, scope))
     missing = None
@@ -141,10 +142,10 @@ def begin(
             missing = missing or "messages with sets of other integers"
         known[declaration.sort] = every or small_sets(declaration.element, known)
     parameters = dict(scope.parameters)
-    if not are_all(model, known, parameters):
+    if not are_all(model, known, parameters, deadline=deadline):
         missing = "other constants"
     owned = owners(model, known) if in_turn else None
-    return list(starts(model, known, parameters, owned)), missing
+    return list(starts(model, known, parameters, owned, deadline=deadline)), missing
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,6 +221,7 @@ def look(
             break
         if options.saved is not None and options.resume:
             visit.restore(options.saved)
+        visit.deadline = deadline
         run = partial(_run, visit, until, watch)
         try:  # the engine keeps to its time slices, and what it has found is worth saving
             ending, found = run() if without is None else limited(deadline.remaining, run)

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 
 from msgspec import structs
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
@@ -67,7 +67,7 @@ class Sweep:
         self._known_scopes = set(scopes)
         self._open = deque(_Instance(scope) for scope in scopes)
         self._broken: dict[str, Reachable] = {}
-        self._scopes: dict[str, Scope] = {}
+        self._scopes: dict[str, tuple[Scope, Sequence[Structure]]] = {}
 
     def begin_with(self, scopes: Iterable[Scope]) -> None:
         """Visit some instances before the others, unless they were visited already."""
@@ -94,6 +94,8 @@ class Sweep:
                 ended = self._visit(instance, name, deadline)
             except TooLarge:
                 continue
+            except OutOfTime:  # in the search for its constants: the others come first from now on
+                ended = True
             except NoCompiler:
                 self._open.clear()
                 break
@@ -105,17 +107,18 @@ class Sweep:
 
     def shortest(self, found: Reachable, seconds: float) -> tuple[Scope, Reachable]:
         """Return the instance of an execution found here, and a shortest one if possible."""
-        scope, start = self._scopes[found.name], found.trace.states[0]
+        (scope, begun), start = self._scopes[found.name], found.trace.states[0]
         if found.bound or seconds <= 0:
             return scope, found
         deadline = Deadline(seconds)
         visit = NativeVisit(self.model, start, limits=_LIMITS)
+        visit.deadline = deadline
         visit.pass_by(())
         while deadline.remaining > 0:
             stop, broken = visit.run(deadline.remaining)
             trace = dict(broken).get(found.name)
             if trace is not None:
-                bound = shortest_bound(self.model, scope, begin(self.model, scope)[0])
+                bound = shortest_bound(self.model, scope, begun)
                 found = Reachable(
                     found.name, structs.replace(trace, parameters=scope.parameters), bound
                 )
@@ -137,17 +140,19 @@ class Sweep:
         """
         width, most = _TURNS[instance.turn]
         if not instance.begun:
-            instance.begun, instance.missing = begin(self.model, instance.scope)
+            instance.begun, instance.missing = begin(self.model, instance.scope, deadline=deadline)
         share = min(most - instance.seconds, deadline.remaining)
         before, ends = deadline.remaining, []
         for number, start in enumerate(instance.begun):
             if number == len(instance.visits):
                 instance.visits.append(self._ready(EvaluatedVisit(self.model, start, most=_FEW)))
             seconds = share / len(instance.begun)
+            instance.visits[number].deadline = deadline
             end = self._go_on(instance, number, name, seconds)
             if end is Stop.LIMIT and isinstance(instance.visits[number], EvaluatedVisit):
                 limits = replace(_LIMITS, width=width)
                 instance.visits[number] = self._ready(NativeVisit(self.model, start, limits=limits))
+                instance.visits[number].deadline = deadline
                 end = self._go_on(instance, number, name, seconds)
             ends.append(end)
             if self._known(name) is not None:
@@ -183,7 +188,7 @@ class Sweep:
                 bound = "" if narrowed else shortest_bound(self.model, scope, instance.begun)
                 found = Reachable(claim, structs.replace(trace, parameters=scope.parameters), bound)
                 if claim not in self._broken:
-                    self._broken[claim], self._scopes[claim] = found, scope
+                    self._broken[claim], self._scopes[claim] = found, (scope, instance.begun)
             if stop is not Stop.BROKEN:
                 return stop
             visit.pass_by([claim for claim, _ in broken])

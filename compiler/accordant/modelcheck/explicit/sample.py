@@ -20,6 +20,7 @@ from dataclasses import dataclass
 
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import RADIUS
+from accordant.finite.ranges import LENGTH
 from accordant.finite.rigid import all_sets
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.sorts import SetSort
@@ -69,13 +70,16 @@ class Sample:
 def instance(model: Model, sizes: Mapping[str, int] | None = None) -> Structure:
     """Return the initial state of an instance with so many elements of roles and sorts by name.
 
-    Those left out have two elements, single roles one. The parameters of the spec are the greatest
+    Those left out have two elements, single roles one, and lists that greatest length.
+    The parameters of the spec are the greatest
     that it allows (as `faults`), the constants of its roles their first values. Of the sets that
     messages may carry there are all, if these are few, and else the small ones. Raises `ValueError`
     if the spec allows no such numbers.
     """
     chosen = tuple(
-        Sizes(role=2, opaque=2, ordered=2, integer=RADIUS).by_name(model, sizes or {}).items()
+        Sizes(role=2, opaque=2, ordered=2, integer=RADIUS, length=LENGTH)
+        .by_name(model, sizes or {})
+        .items()
     )
     for scope in with_parameters(model, chosen, given=sizes or {}):
         known = dict(carriers(model, scope))

@@ -27,7 +27,8 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline
-from accordant.finite.structure import Row, Value
+from accordant.finite.naming import Naming
+from accordant.finite.structure import Row
 from accordant.finite.unbounded import Unbounded
 from accordant.model.system import Eventuality, Model
 from accordant.modelcheck import LIVENESS_STATES
@@ -97,7 +98,9 @@ class _LeadsTo(Survey):
         wider = dict.fromkeys(map(self._widened, self.explored))
         for scope in islice((s for s in wider if s not in self.explored), _LIVELOCKS):
             known = with_sets(self.model, scope)
-            initial = () if known is None else starts(self.model, known, dict(scope.parameters))
+            if known is None:
+                continue
+            initial = starts(self.model, known, dict(scope.parameters), deadline=self.deadline)
             for start in islice(initial, 2):
                 with suppress(TooLarge):
                     instance = Instance(self.asked, start)
@@ -154,7 +157,8 @@ class _LeadsTo(Survey):
         states = trace.states[endless.since :]
         if not before(states[0], *row) or any(after(s, *row) is not False for s in states):
             return Unknown(f"the result depends on values outside the instance, with {sizes}")
-        columns = iter(row)
+        naming = Naming.of(self.model, states[0], named=True)
+        columns = map(naming, (variable.sort for variable in claim.variables), row)
         values = tuple((name, _written([*islice(columns, count)])) for name, count in claim.names)
         trace, endless = (
             replace(trace, parameters=scope.parameters),
@@ -163,9 +167,8 @@ class _LeadsTo(Survey):
         return Reachable(claim.name, trace, instance.describe(sizes), endless)
 
 
-def _written(columns: Sequence[Value]) -> str:
+def _written(texts: Sequence[str]) -> str:
     """Return a value as it is shown, given by its columns."""
-    texts = [str(value).lower() if isinstance(value, bool) else str(value) for value in columns]
     return texts[0] if len(texts) == 1 else f"({', '.join(texts)})"
 
 

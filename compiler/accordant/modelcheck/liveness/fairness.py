@@ -18,7 +18,7 @@ What is nothing to rely on has no event: what clients ask, crashes, what a fault
 what a property does without: nodes of roles, and timers. If such a step needs a greater value, it
 gets an event that is never awaited, so that the instance is reported as open where it lacks one.
 
-A step that would store an integer outside the instance's range is not taken either. Its events stay
+A step that would store a value outside the instance's ranges is not taken either. Its events stay
 enabled, so no loop is fair that leaves them out, and its state is marked with the event `_BEYOND`.
 """
 
@@ -32,6 +32,7 @@ from msgspec.structs import replace
 
 from accordant.finite.integers import has_integers
 from accordant.finite.normal import assume
+from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.model.sorts import SetSort
 from accordant.model.system import (
     Action,
@@ -90,10 +91,20 @@ class Event:
 
 
 _BEYOND: Final = Event("beyond the range", (), awaited=False)
-"""The first event of a model with integers. It is set by whatever builds the state graph."""
+"""The first event of a model with `has_ranges`. It is set by whatever builds the state graph."""
 
 IN_RANGE: Final = Symbol("in the range", (INT,), BOOL, mutable=False)
 """The integers of an instance, for which alone the formulas of a property are evaluated."""
+
+
+def in_range(sort: Sort) -> Symbol:
+    """Return the same as `IN_RANGE` for any computed sort."""
+    return IN_RANGE if sort == INT else Symbol(f"in the range of {sort}", (sort,), BOOL, False)
+
+
+def has_ranges(model: Model) -> bool:
+    """Whether a model has integers, lists or maps."""
+    return has_integers(model) or bool(collection_sorts(model))
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,9 +160,9 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
     enabled = {action.name: _enabled(action, taken[action.name]) for action in model.actions}
     marked = (*taken.values(), *enabled.values())
     events = (*_first_events(model), *dict.fromkeys(one.event for found in marked for one in found))
-    inside = [Apply(IN_RANGE, (v,)) for v in eventuality.variables if v.sort == INT]
-    if inside:
-        model = replace(model, symbols=(*model.symbols, IN_RANGE))
+    computed = computed_sorts(model)
+    inside = [Apply(in_range(v.sort), (v,)) for v in eventuality.variables if v.sort in computed]
+    model = replace(model, symbols=(*model.symbols, *dict.fromkeys(a.symbol for a in inside)))
     columns = tuple(variable.sort for variable in eventuality.variables)
     before, after = (Symbol(name, columns, BOOL, mutable=True) for name in ("before", "after"))
     actions, further, lacks = [], [], list[tuple[Sort, ...]]()
@@ -179,7 +190,7 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
 
 
 def _first_events(model: Model) -> tuple[Event, ...]:
-    return (_BEYOND,) if has_integers(model) else ()
+    return (_BEYOND,) if has_ranges(model) else ()
 
 
 def _enabled(action: Action, taken: tuple[_Taken, ...]) -> tuple[_Taken, ...]:

@@ -19,7 +19,7 @@ from accordant.finite.rigid import all_sets
 from accordant.finite.structure import Structure, Value
 from accordant.finite.unbounded import SETS
 from accordant.model.layout import leaves
-from accordant.model.sorts import SetSort
+from accordant.model.sorts import ListSort, SetSort
 from accordant.model.system import Eventuality, Model, Possibility
 from accordant.model.term import INT, Sort
 from accordant.modelcheck.initial_states import are_all, starts
@@ -44,7 +44,11 @@ _COMPILATION = 20_000
 _WIDER = 8
 """The radius of the integers in a second attempt, after a step has left their range."""
 
+_LONGER = 4
+"""The greatest length of lists in such an attempt."""
+
 _CUT = "a step leaves the range of integers"
+_CUT_LISTS = f"{_CUT} or exceeds the length of lists"
 
 Verdict: TypeAlias = Possible | Reachable | Unknown
 
@@ -104,12 +108,13 @@ class Survey:
                     skipped[scope] = Skipped(sizes, "larger than another that was skipped")
                     continue
                 found = self._scope(scope, needed)
-                if _is_cut(found) and cut is None:
-                    wider = self._scope(scope.resized(INT.name, _WIDER), needed=False)
-                    found = found if isinstance(wider, Skipped) else wider
+                for larger in _with_wider_ranges(self.model, scope) if cut is None else ():
+                    if _is_cut(found):
+                        wider = self._scope(larger, needed=False)
+                        found = found if isinstance(wider, Skipped) else wider
                 match found:
-                    case Skipped() if needed and _is_cut(found):  # others may still refute it
-                        cut = cut or Unknown(f"{_CUT} with {sizes}")
+                    case Skipped(reason=why) if needed and _is_cut(found):  # others may refute it
+                        cut = cut or Unknown(f"{why} with {sizes}")
                     case Explored() as explored if explored.states:
                         self.explored[scope] = explored
                     case Skipped(reason=reason) if needed:
@@ -135,10 +140,10 @@ class Survey:
         known = with_sets(model, scope)
         if known is None:
             return Skipped(sizes, f"there are more than {SETS} sets that a message can carry")
-        if not are_all(model, known, dict(scope.parameters)):
+        if not are_all(model, known, dict(scope.parameters), deadline=self.deadline):
             return Skipped(sizes, "the constants have too many possible values")
         count, lacks, left, cut = 0, set[str](), self.states, False
-        for start in starts(model, known, dict(scope.parameters)):
+        for start in starts(model, known, dict(scope.parameters), deadline=self.deadline):
             try:
                 instance = Instance(self.asked, self.prepared(start), self._large)
             except TooLarge as error:
@@ -157,12 +162,21 @@ class Survey:
             left -= len(instance.space.marks) + _COMPILATION * instance.compiled
         sets = {d.sort.name for d in model.sorts_of(SetSort) if INT in leaves(d.element)}
         if cut or lacks & sets:  # nothing is known of the executions that go on from there
-            return Skipped(sizes, _CUT, count)
+            return Skipped(sizes, _CUT_LISTS if model.sorts_of(ListSort) else _CUT, count)
         return Explored(sizes, count, tuple(sorted(lacks)))
 
 
 def _is_cut(found: Explored | Skipped | Reachable | Unknown) -> bool:
-    return isinstance(found, Skipped) and found.reason == _CUT
+    return isinstance(found, Skipped) and found.reason in (_CUT, _CUT_LISTS)
+
+
+def _with_wider_ranges(model: Model, scope: Scope) -> list[Scope]:
+    """Return the scope with longer lists, with more integers, and with both."""
+    longer = scope
+    for declaration in model.sorts_of(ListSort):
+        longer = longer.resized(declaration.sort.name, _LONGER)
+    wider = (longer, scope.resized(INT.name, _WIDER), longer.resized(INT.name, _WIDER))
+    return [other for other in dict.fromkeys(wider) if other != scope]
 
 
 def _includes(scope: Scope, other: Scope) -> bool:

@@ -11,12 +11,13 @@ from msgspec import structs
 
 from accordant.deadline import Deadline
 from accordant.finite.priority import Rivals
+from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
 from accordant.finite.successors import machine
 from accordant.model.system import Model
-from accordant.model.term import INT, TRUE, Sort, Symbol
+from accordant.model.term import TRUE, Sort, Symbol
 from accordant.modelcheck.liveness.fair_cycles import Kind, Step
-from accordant.modelcheck.liveness.fairness import GROUPS, IN_RANGE, Labelled
+from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, has_ranges, in_range
 from accordant.modelcheck.liveness.state_graph import CompiledGraph, StateGraph
 from accordant.modelcheck.replay import ReplayError, replay
 from accordant.native.build import NoCompiler
@@ -44,11 +45,12 @@ class Instance:
         self.asked, self.large = asked, large
         added = (s for s in asked.model.symbols if s not in start.functions)
         relations = {**dict.fromkeys(added, frozenset[Row]()), **start.relations}
-        if IN_RANGE in relations:
-            relations[IN_RANGE] = frozenset((value,) for value in start.carriers[INT])
+        check_size(Layout(asked.model, replace(start, relations=relations), asked.kept))
+        for sort in computed_sorts(asked.model):
+            if in_range(sort) in relations:
+                relations[in_range(sort)] = frozenset((value,) for value in start.carriers[sort])
         self.start = replace(start, relations=relations)
         self.layout = Layout(asked.model, self.start, asked.kept)
-        check_size(self.layout)
         self._first = first = self.layout.cells[asked.labels[0]].start
         before = self.layout.cells[asked.before]
         awaited = sum(self.rows_of(event.symbol("can")) for event in asked.events if event.awaited)
@@ -62,8 +64,8 @@ class Instance:
         return isinstance(self.space, CompiledGraph)
 
     def cut_states(self) -> list[int]:
-        """Return the expanded states with a step that would leave the range of integers."""
-        if INT not in self.start.carriers:
+        """Return the expanded states with a step that would leave the instance's ranges."""
+        if not has_ranges(self.asked.model):
             return []
         return [state for state, mark in enumerate(self.space.marks) if mark.can & 1]
 

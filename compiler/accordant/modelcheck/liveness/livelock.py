@@ -29,6 +29,7 @@ from itertools import islice, product
 from accordant.deadline import Deadline
 from accordant.finite.active_domain import Speech, empty_before_use
 from accordant.finite.naming import element_names
+from accordant.finite.ranges import collection_sorts, sorts_inside
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import extend, machine
@@ -38,6 +39,7 @@ from accordant.model.sorts import SetSort
 from accordant.model.term import (
     BOOL,
     Apply,
+    Join,
     Quantified,
     Sort,
     Sum,
@@ -144,6 +146,7 @@ def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
     if (
         any(sort in symbol.arguments for symbol in constants(model))
         or any(sort in leaves(d.element) for d in model.sorts_of(SetSort))
+        or sort in sorts_inside(model, *collection_sorts(model))
         or swept_above(model) & asked.kept
     ):
         return None
@@ -151,7 +154,7 @@ def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
     found = {timer.armed for timer in model.timers}
 
     def visit(term: Term, searched: frozenset[Var], own: Term | None) -> None:
-        if isinstance(term, Quantified | Sum):
+        if isinstance(term, Quantified | Sum | Join):
             searched |= {v for v in term.variables if v.sort == sort}
         elif isinstance(term, Apply) and term != own and free_variables(term) & searched:
             found.add(term.symbol)

@@ -20,22 +20,26 @@ from accordant.model.system import Action, Model
 from accordant.model.term import (
     BOOL,
     FALSE,
+    INT,
     Apply,
     Sort,
     Symbol,
     Term,
     Var,
+    at_most,
     conjunction,
     disjunction,
     equal,
     exists,
     implication,
+    negation,
 )
 
 
 def orders(model: Model) -> tuple[Symbol, ...]:
     """Return the rigid relations that order the candidates of the model's picks."""
-    return tuple(dict.fromkeys(_order(v.sort) for a in model.actions for v in _picked(a)))
+    sorts = (v.sort for action in model.actions for v in _picked(action))
+    return tuple(dict.fromkeys(_order(sort) for sort in sorts if sort != INT))
 
 
 def with_orders(model: Model, state: Structure) -> Structure:
@@ -68,7 +72,9 @@ def _earlier(action: Action, picked: Sequence[Var], fixed: Sequence[Var]) -> Ter
     copies = {p: Var(f"other {p.name}", p.sort) for p in action.parameters if p not in given}
     earlier: Term = FALSE
     for own in reversed(picked):
-        less = Apply(_order(own.sort), (copies[own], own))
+        less: Term = Apply(_order(own.sort), (copies[own], own))
+        if own.sort == INT:  # also outside the range
+            less = negation(at_most(own, copies[own]))
         earlier = disjunction((less, conjunction((equal(copies[own], own), earlier))))
     options = [content for content in action.contents if content.value is None]
     shared = action.definitions_in(action.guard, *(content.formula for content in options))

@@ -17,7 +17,7 @@ visited, those that were not may each still lead to F. "Holds" is said of instan
 were all visited, and of nothing else. An ordered sort has no greatest value, but in an instance it
 has: so a state counts as stuck only if it stays so with further values above all others, however
 many (see `room`). If that is not known, neither is the verdict. Nor is a state stuck from which a
-step leaves the range of integers, or which other integer inputs might help.
+step leaves the instance's ranges, or which other integers, lists or maps as inputs might help.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import inputs
 from accordant.finite.priority import Rivals
+from accordant.finite.ranges import collection_sorts, computed_sorts, sorts_inside
 from accordant.finite.structure import Structure
 from accordant.finite.successors import (
     machine,
@@ -49,7 +50,7 @@ from accordant.modelcheck.initial_states import Keys
 from accordant.modelcheck.liveness.fairness import looked_at
 from accordant.modelcheck.liveness.instances import Survey, cached
 from accordant.modelcheck.liveness.labelled import Instance
-from accordant.modelcheck.liveness.picks import other_pick, with_orders
+from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import (
     PossibilityResult,
@@ -81,6 +82,10 @@ def decide(
 
     Raises `ReplayError` if the evaluator can't take the steps of an execution again.
     """
+    picked = {symbol.arguments[0] for symbol in orders(model)}
+    if not picked.isdisjoint(collection_sorts(model)):
+        reason = "it is not known which of several lists or maps generated code picks"
+        return PossibilityResult(possibility, Unknown(reason))
     survey = _Reachability(model, possibility, Deadline(seconds), states)
     return PossibilityResult(possibility, cached(model, possibility, states, cache, survey.verdict))
 
@@ -115,8 +120,11 @@ class _Reachability(Survey):
             return set()
         if needed:
             return Unknown(f"the result depends on values outside the instance, {searched}")
-        further = [d.sort for d in self.model.sorts if d.truncated and d.sort != INT]
-        return {sort.name for sort in further} | ({"integer"} if self.lacks_integers else set())
+        computed = computed_sorts(self.model)
+        further = [d.sort for d in self.model.sorts if d.truncated and d.sort not in computed]
+        further += [v.sort for action in self.helping for v in inputs(action, computed - {INT})]
+        integers = INT in sorts_inside(self.model, *self.lacking)
+        return {sort.name for sort in further} | ({"integer"} if integers else set())
 
     def _stuck(self, instance: Instance) -> int | None:
         """Return the first state from which the formula certainly can't be reached, if any."""
@@ -143,10 +151,10 @@ class _Reachability(Survey):
 
     def _is_stuck(self, instance: Instance, state: int, good: bytearray) -> bool:
         """Whether more values of the ordered sorts do not help; else mark the state as good."""
-        if not self.model.orders and not self.lacks_integers:
+        if not self.model.orders and not self.lacking:
             return True
         escapes = None
-        if not self.lacks_integers and self._undecided < _DOUBTS and self._effort > 0:
+        if not self.lacking and self._undecided < _DOUBTS and self._effort > 0:
             escapes = self._escapes_with_more(instance.state(self.model, state))
         if escapes is False:
             return True
@@ -232,10 +240,12 @@ class _Reachability(Survey):
         return tuple(action for action in self.model.actions if counts(action, self.possibility))
 
     @cached_property
-    def lacks_integers(self) -> bool:
-        """Whether helping steps can choose or send integers that the instance does not have."""
+    def lacking(self) -> set[Sort]:
+        """The computed sorts of which helping steps can choose or send values outside the range."""
         sets = (leaves(declaration.element) for declaration in self.model.sorts_of(SetSort))
-        return any(map(inputs, self.helping)) or any(INT in columns for columns in sets)
+        computed = computed_sorts(self.model)
+        chosen = {v.sort for action in self.helping for v in inputs(action, computed)}
+        return chosen | {INT for columns in sets if INT in columns}
 
     @cached_property
     def told_by_all(self) -> bool:
@@ -270,4 +280,4 @@ def counts(action: Action, possibility: Possibility) -> bool:
 def speaks_of_all(model: Model, term: Term) -> bool:
     """Whether a formula ranges over values of which an instance has only some."""
     bound = {variable.sort for variable in bound_variables(term)}
-    return any(d.truncated and d.sort in bound - {INT} for d in model.sorts)
+    return any(d.truncated and d.sort in bound - computed_sorts(model) for d in model.sorts)

@@ -187,7 +187,9 @@ class CompiledGraph(StateGraph):
         while expanded != native.count("ends"):
             deadline.check()
             expanded = native.count("ends")
-            native.expand(min(limit, most), min(most, native.count("by") + (1 << 22) // words))
+            edges = min(most, native.count("by") + (1 << 22) // words)
+            native.expand(min(limit, most), edges, deadline.remaining)
+            deadline.check()
         ends, marked = native.numbers("ends"), native.numbers("marked")
         ends.insert(0, 0)
         mark = cache(lambda number: Mark(*native.record("marks", number)))

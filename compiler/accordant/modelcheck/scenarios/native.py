@@ -56,7 +56,7 @@ class Sought:
     looked at. `furthest`: a stage with the last line that was reached, as soon as an open stretch
     can have come to its end. `roomy`: whether it has looked at all, and each execution leaves room
     for further ordered values. `doubtful`: whether it has looked at all, and the formula holds in
-    states where that may be due to what the instance lacks, or a step left the range of integers.
+    states where that may be due to what the instance lacks, or a step left the instance's ranges.
     """
 
     furthest: Stage
@@ -102,12 +102,14 @@ class _Search:
         self._first = first
         self._is_expected = is_expected
         self._room = room
+        self._deadline = Deadline(None)
         sorts = frozenset[Sort]() if room is None else room.sorts
         self._made = scenario_model(stages, first, formula, sorts)
         self._sought = Sought(self._past_open(first))
 
     def run(self, deadline: Deadline) -> Sought:
         """Visit all states, and after a turn also those of narrow levels."""
+        self._deadline = deadline
         with closing(self._visit(0)) as whole:
             stop = self._go_on(whole, deadline.within(_TURN))
             for width in _WIDTHS:
@@ -137,7 +139,7 @@ class _Search:
             rivals=made.rivals,
             counted=False,
         )
-        visit.doubts = sys.maxsize
+        visit.doubts, visit.deadline = sys.maxsize, self._deadline
         return visit
 
     def _go_on(self, visit: NativeVisit, deadline: Deadline) -> Stop:

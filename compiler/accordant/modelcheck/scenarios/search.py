@@ -24,6 +24,7 @@ from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import Span
 from accordant.finite.obstacles import false_conjuncts
 from accordant.finite.quorums import evaluate_condition
+from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
@@ -37,7 +38,7 @@ from accordant.model.system import (
     Scenario,
     Started,
 )
-from accordant.model.term import INT, Sort, Term, conjuncts, free_variables, negation, symbols_of
+from accordant.model.term import Sort, Term, conjuncts, free_variables, negation, symbols_of
 from accordant.model.text import show_condition, show_term
 from accordant.modelcheck.headroom import Room
 from accordant.modelcheck.initial_states import Keys, are_all, starts
@@ -168,7 +169,8 @@ class _Search:
         self.cramped = self.ordered if self.stages.room is None else not self.stages.room.known
         parameters = dict(scope.parameters)
         faulty = {b.faulty: frozenset(self._forgers(b.role)) for b in self.model.byzantine}
-        for start in starts(self.model, carriers, parameters, owners(self.model, carriers), faulty):
+        owned = owners(self.model, carriers)
+        for start in starts(self.model, carriers, parameters, owned, faulty, self.deadline):
             found = self._from(start)
             if found is not None:
                 trace = structs.replace(
@@ -183,8 +185,9 @@ class _Search:
             return Unknown(f"no constants were found that satisfy the spec's assumptions, {words}")
         span, reason = self._obstacle(self.furthest)
         doubts = list(self._doubts(carriers))
-        unbounded = any(INT in (*s.arguments, s.result) for s in constants(self.model))
-        if unbounded or not are_all(self.model, carriers, parameters, faulty):
+        computed = computed_sorts(self.model)
+        unbounded = any(computed & {*s.arguments, s.result} for s in constants(self.model))
+        if unbounded or not are_all(self.model, carriers, parameters, faulty, self.deadline):
             doubts.append("other constants")
         if not doubts:
             return Impossible(span, reason, f"no such execution {words}")
@@ -197,7 +200,7 @@ class _Search:
             ordered = (sort.name for sort in self.model.orders)
             yield f"more values of {' and '.join(ordered)}"
         if self.stages.guessed:
-            yield "other integers"
+            yield "other inputs" if collection_sorts(self.model) else "other integers"
         if not has_all_sets(self.model, carriers):
             yield "messages with larger sets"
 

@@ -14,6 +14,7 @@ from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import inputs
 from accordant.finite.priority import Rivals, event_fields
+from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.model.system import (
@@ -63,7 +64,7 @@ class Stages:
     """Leads from stage to stage. `room`: what the executions use is noted for it, if it is given.
 
     `rivals`: handlers that take an event before others. `guessed`: whether a step was tried with
-    an integer input that the scenario leaves open, and so with only some of its values.
+    an input of a computed sort that the scenario leaves open, and so with only some of its values.
     """
 
     def __init__(self, model: Model, scenario: Scenario, deadline: Deadline) -> None:
@@ -77,6 +78,7 @@ class Stages:
         self.nodes: dict[Var, Value] = {node: node.name for node in scenario.nodes}
         self.lines = (*self._starts(), *scenario.steps)
         self._machine = machine(model)
+        self._computed = computed_sorts(model)
 
     def _starts(self) -> Iterator[GivenStep]:
         """Yield the starts of the nodes that are not said to start later."""
@@ -125,7 +127,7 @@ class Stages:
             given = line if isinstance(line, GivenStep) else None
             for action in map(self.actions.__getitem__, given.actions if given else self.actions):
                 known = self.determined(stage, given, action)[0] if given else {}
-                if not known.keys() >= {*inputs(action)}:
+                if not known.keys() >= {*inputs(action, self._computed)}:
                     return True
         return False
 
@@ -171,7 +173,7 @@ class Stages:
         self, stage: Stage, action: Action, known: Mapping[Var, Value], lines: int
     ) -> Iterator[Stage]:
         """Yield the stages after the action, in each way in which it is enabled."""
-        self.guessed = self.guessed or any(v not in known for v in inputs(action))
+        self.guessed = self.guessed or any(v not in known for v in inputs(action, self._computed))
         for arguments in self._machine.enabled(action, stage.state, known):
             self.deadline.check()
             if not self.rivals.take(stage.state, action, arguments):
