@@ -5,6 +5,9 @@
 takes the specs of 20,000 seeds. It tells how far it is, and each failure with its seed; the spec
 is written to the folder `--failures`, with the traceback. The exit code is 1 if there was one. What
 takes too long is no failure: a few have formulas of 100,000 terms. It is counted by itself.
+
+Every spec is compiled and run beside its model, and the solver gets obligations that the run has
+refuted, then others. One in `--closely` also goes through all of `verify`.
 """
 
 from __future__ import annotations
@@ -19,7 +22,6 @@ import time
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 
@@ -28,9 +30,8 @@ from accordant.prove.verify import VerifyOptions
 
 from tests.end_to_end.compiling import too_large
 from tests.end_to_end.specs import specs
-from tests.end_to_end.test_pipeline import go_through
+from tests.end_to_end.test_pipeline import go_briefly, go_through
 
-BRIEF = VerifyOptions(timeout=1.0, search=False, counterexample_seconds=0.05)
 THOROUGH = VerifyOptions(
     timeout=4.0, search_seconds=0.5, glance=0.3, counterexample_seconds=0.2, instances=True
 )
@@ -68,23 +69,27 @@ def main(arguments: list[str]) -> int:
     parser.add_argument(
         "--closely",
         type=int,
-        default=20,
+        default=40,
         metavar="N",
-        help="one spec in N is also asked for counterexamples, executions and hollow proofs",
+        help="one spec in N is verified, with counterexamples, executions and vacuity",
     )
     parser.add_argument(
-        "--seconds", type=float, default=1.0, help="how long the proofs of the others may take"
+        "--seconds", type=float, default=0.2, help="the time for the solver in each spec"
     )
     given = parser.parse_args(arguments)
-    brief = replace(BRIEF, timeout=given.seconds)
     gc.set_threshold(200_000)  # as in a command
     cache = Cache(default_directory()) if os.environ.get("ACCORDANT_CACHE") else None
-    start, failures, late, proved = time.monotonic(), 0, 0, 0
+    scratch = tempfile.TemporaryDirectory()  # the facts about quorums recur in many specs
+    facts = cache or Cache(Path(scratch.name))
+    start, failures, late = time.monotonic(), 0, 0
+    steps = refuted = others = proved = 0
     for number, (seed, text) in enumerate(islice(specs(given.first), given.count), 1):
-        options = THOROUGH if seed % given.closely == 0 else brief
         try:
             with limited(LONGEST):
-                proved += go_through(text, 1, options=options, cache=cache)
+                observed, asked, shown = go_briefly(text, given.seconds, facts)
+                steps, refuted, others = steps + observed.steps, refuted + asked, others + shown
+                if seed % given.closely == 0:
+                    proved += go_through(text, 2, options=THOROUGH, cache=cache)
         except TimeoutError:
             late += 1
         except Exception as error:
@@ -98,10 +103,12 @@ def main(arguments: list[str]) -> int:
         if number % 20 == 0 or number == given.count:
             seconds = time.monotonic() - start
             print(
-                f"{number} specs up to seed {seed}, {proved} properties proved, "
+                f"{number} specs up to seed {seed}, {steps} steps, {refuted} false obligations "
+                f"tried, {others} others and {proved} properties proved, "
                 f"{failures} failures, {late} given up, {seconds:.0f} s",
                 flush=True,
             )
+    scratch.cleanup()
     return 1 if failures else 0
 
 

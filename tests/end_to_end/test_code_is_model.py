@@ -13,7 +13,7 @@ from accordant_runtime.simulation.simulator import simulate
 from msgspec.structs import replace
 
 from tests.end_to_end.compiling import Built, build
-from tests.end_to_end.declarations import WITH_INTEGERS, WITH_ROUTINES, WITH_SHORT_FORMS
+from tests.end_to_end.declarations import WITH_DATA, WITH_INTEGERS, WITH_ROUTINES, WITH_SHORT_FORMS
 from tests.end_to_end.specs import specs
 
 FAULTS = Faults(
@@ -51,7 +51,9 @@ def check(first: int, count: int, seeds: range) -> None:
         assert not list(mismatches(built, seeds)), f"spec {seed}:\n{text}"
 
 
-@pytest.mark.parametrize("first", [0, 1000, 50_000, WITH_INTEGERS, WITH_ROUTINES, WITH_SHORT_FORMS])
+@pytest.mark.parametrize(
+    "first", [0, 1000, 50_000, WITH_INTEGERS, WITH_ROUTINES, WITH_SHORT_FORMS, WITH_DATA]
+)
 def test_code_takes_the_steps_of_its_model(first: int) -> None:
     check(first, 12, range(2))
 

@@ -6,20 +6,26 @@ takes thousands of them.
 
 from __future__ import annotations
 
+import time
 from dataclasses import replace
 from itertools import islice
+from random import Random
 
 import pytest
 from accordant.cache import Cache
-from accordant.prove.verify import VerifyOptions, verify
-from accordant_runtime.checking import Monitor
-from accordant_runtime.membership import ClusterError, make_cluster
-from accordant_runtime.simulation.simulator import simulate
+from accordant.prove.assumed import work_of
+from accordant.prove.facts import prove_facts
+from accordant.prove.prover import Prover, Theory
+from accordant.prove.verify import VerifyOptions, usable, verify
+from accordant.verdict import Obligation
 
 from tests.end_to_end.compiling import build
-from tests.end_to_end.declarations import WITH_PATTERNS, WITH_SHORT_FORMS, WITH_THINGS
+from tests.end_to_end.declarations import WITH_DATA, WITH_PATTERNS, WITH_SHORT_FORMS, WITH_THINGS
+from tests.end_to_end.runs import Observed, observe
 from tests.end_to_end.specs import specs
-from tests.end_to_end.test_code_is_model import FAULTS
+
+_REFUTED = 2
+"""So many refuted obligations of a spec are given to the solver."""
 
 QUICK = VerifyOptions(timeout=5.0, jobs=1, search=False, counterexample_seconds=0.2)
 
@@ -32,20 +38,41 @@ def go_through(
     assert built is not None, "the checker refuses it"
     report = verify(built.model, replace(options, cache=cache))
     proved = {p.property.name for p in report.properties if p.status == "proved"}
-    module = built.module()
-    quorum = built.model.quorums[0].of.name
-    sizes = {role.name: 2 for role in built.model.roles if not role.single}
-    cluster = make_cluster(module, sizes | {quorum: 3, "f": 1})
-    for seed in range(runs):
-        monitor = Monitor(built.model)
-        try:
-            simulate(module, cluster, seed, steps=80, faults=FAULTS, observer=monitor)
-        except ClusterError:  # what is assumed of constants can't be met
-            break
-        for violation in monitor.violations:
-            assert violation.kind != "mismatch", violation
-            assert violation.name not in proved, violation
+    assert not proved & observe(built, runs).broken
     return len(proved)
+
+
+def go_briefly(text: str, seconds: float, cache: Cache | None = None) -> tuple[Observed, int, int]:
+    """Run a spec, and spend the solver's time first on the obligations that the run refutes.
+
+    Return what was observed, how many of those the solver was asked, and how many others it proved.
+    """
+    built = build(text)
+    assert built is not None, "the checker refuses it"
+    observed = observe(built, 1)
+    work = work_of(built.model, usable(built.model, prove_facts(built.model, cache)))
+
+    def refuted(obligation: Obligation) -> frozenset[str] | None:
+        action = None if obligation.action is None else obligation.action.name
+        return observed.refuted.get((obligation.name, action))
+
+    assert all(refuted(obligation) is None for obligation in work.untouched)
+    false = [task for task in work.tasks if refuted(task.obligation) is not None]
+    others = [task for task in work.tasks if task.obligation.name not in observed.broken]
+    prover, asked, proved = Prover(Theory.of(work), 0), 0, 0
+    digests = {hypothesis.name: hypothesis.digest for hypothesis in work.properties}
+    Random(text).shuffle(false)
+    for task in false[:_REFUTED]:
+        finding = prover.prove(task, "glance", (), time.monotonic() + 0.75 * seconds / _REFUTED)
+        excuses = {digests[name] for name in refuted(task.obligation) or ()}
+        assert finding.status != "unsat" or finding.core & excuses, task.obligation.name
+        asked += 1
+    Random(text).shuffle(others)
+    deadline = time.monotonic() + 0.25 * seconds
+    for task in others:
+        if time.monotonic() < deadline:
+            proved += prover.prove(task, "glance", (), deadline).status == "unsat"
+    return observed, asked, proved
 
 
 def through(first: int, count: int, runs: int) -> int:
@@ -64,3 +91,9 @@ def through(first: int, count: int, runs: int) -> int:
 )
 def test_random_specs_go_all_the_way(first: int, count: int) -> None:
     assert through(first, count, 2)
+
+
+def test_obligations_that_runs_refute_are_not_proved() -> None:
+    found = [go_briefly(text, 0.4) for _, text in islice(specs(WITH_DATA), 5)]
+    assert sum(observed.steps for observed, _, _ in found) > 50
+    assert sum(asked for _, asked, _ in found) > 2

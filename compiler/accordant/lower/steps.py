@@ -225,7 +225,6 @@ class StepScope(Scope):
             place = self.parameters.index
             contents = sorted((*self.contents, *self._matched), key=lambda c: place(c.variables[0]))
             self.raising.append(Raising(assertion, conjunction(self.guard), tuple(contents)))
-            self.require(assertion.formula, assertion.span or span)
         self._matched.clear()
         self.require(condition, span)
 
