@@ -68,14 +68,22 @@ class Frame(NamedTuple):
         """Whether all variables range over all values."""
         return self.source is None and self.inner is None
 
+    @property
+    def is_pair(self) -> bool:
+        """Whether it ranges over two rows of relations."""
+        return self.inner is not None and isinstance(self.inner.guard, Apply) and bool(self.source)
+
     def needs(self, used: Collection[Var]) -> bool:
         """Whether a statement about some variables belongs here, and not to a smaller frame."""
         if self.is_plain:
             return len(used) == len(self.variables)
         if self.further:
             return self.variables[-1] in used and len(used) > 1
-        own = () if self.inner is None else self.variables[len(self.inner.outer.variables) :]
-        return not own or any(v in used for v in own)
+        if self.inner is None:
+            return True
+        outer = self.inner.outer.variables
+        sides = (self.variables[len(outer) :], outer if self.is_pair else ())
+        return all(any(v in used for v in side) for side in sides if side)
 
     @property
     def guard(self) -> tuple[Term, ...]:

@@ -66,6 +66,7 @@ class _Relation(NamedTuple):
     term: Term
     lists: tuple[Term, ...]
     stronger: tuple[Term, ...] = ()
+    level: int = PLAIN
 
 
 class Relations:
@@ -100,7 +101,7 @@ class Relations:
                     self._known.add(key)
                 reasons = tuple(found[term] for term in relation.stronger if term in found)
                 found[relation.term] = Candidate(
-                    self.sheet.given, relation.term, PLAIN, reasons[:1]
+                    self.sheet.given, relation.term, relation.level, reasons[:1]
                 )
                 yield found[relation.term]
         yield from self._provenance()
@@ -146,7 +147,7 @@ class Relations:
             for offset in self._offsets:
                 yield _Relation(_is_slice(part, whole, offset, end=True), pair)
                 agreed = (at_most(ZERO, offset), prefix(sliced(part, ZERO, offset), whole))
-                yield _Relation(conjunction(agreed), pair, (prefix(part, whole),))
+                yield _Relation(conjunction(agreed), pair, (prefix(part, whole),), GUARDED)
 
     def _within(self, whole: Term, shape: Flat) -> Iterator[_Relation]:
         indexes = [
@@ -256,7 +257,7 @@ class Relations:
     def _provenance(self) -> Iterator[Candidate]:
         """Yield that an element, or a list that is not empty, was sent or requested."""
         frame, model = self._frame, self._samples.templates.model
-        if frame.further or (frame.inner is not None and isinstance(frame.inner.guard, Apply)):
+        if frame.further or frame.is_pair:
             return
         anchors: list[tuple[Term, Term]]
         if frame.inner is not None:
