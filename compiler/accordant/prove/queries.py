@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from accordant.deadline import Deadline
+from accordant.prove.collection_laws import Strength
 from accordant.prove.obligations import Hypothesis, Obligations, Task, has_sums
 from accordant.prove.prover import Effort, Prover, Theory, _Attempt
 from accordant.prove.sum_lemmas import Depth
@@ -20,10 +21,15 @@ _LONGEST = 3600.0
 
 
 class Strategy(NamedTuple):
-    """The lemmas about sums, and whether quantifiers are instantiated by E-matching alone."""
+    """The lemmas about sums, and whether quantifiers are instantiated by E-matching alone.
+
+    `laws` are those about lists, and `effort` multiplies the budget.
+    """
 
     depth: Depth = Depth.STEP
     matching: bool = True
+    laws: Strength = Strength.ELEMENTS
+    effort: int = 1
 
 
 class Queries(Prover):
@@ -47,11 +53,12 @@ class Queries(Prover):
         hypotheses = tuple({hypothesis.digest: hypothesis for hypothesis in usable}.values())
         summing = {h.digest for h in hypotheses if has_sums(h.formula)}
         self._summing |= summing
-        attempt = _Attempt(hypotheses, False, True, _BUDGET, 0)
+        budget = _BUDGET * strategy.effort
+        attempt = _Attempt(hypotheses, False, True, budget, 0, laws=strategy.laws)
         if strategy.matching:
             attempt = replace(attempt, form="both ways")
         if summing or any(map(has_sums, task.formulas)):
-            attempt = replace(attempt, sums=strategy.depth, budget=_BUDGET * strategy.depth**2)
+            attempt = replace(attempt, sums=strategy.depth, budget=budget * strategy.depth**2)
         if (task.digest, attempt) in self._failed:
             return None
         self._next = attempt

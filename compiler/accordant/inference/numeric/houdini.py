@@ -16,12 +16,15 @@ from msgspec import structs
 
 from accordant.deadline import Deadline
 from accordant.inference.lemma import Lemma
-from accordant.inference.numeric.candidate import Candidate
+from accordant.inference.numeric.candidate import PLAIN, Candidate
 from accordant.inference.search.argument import price
 from accordant.inference.search.cti import Claim
 from accordant.inference.search.ledger import Ledger
+from accordant.model.operations import length
+from accordant.model.sorts import ListSort
 from accordant.model.system import Assertion, Model, Property
-from accordant.model.term import Equal
+from accordant.model.term import Equal, Operation, children, subterms
+from accordant.prove.collection_laws import Strength
 from accordant.prove.obligations import Hypothesis, Task, Transition, has_sums
 from accordant.prove.prover import Prover, Theory
 from accordant.prove.queries import Queries, Strategy
@@ -30,6 +33,18 @@ from accordant.verdict import Obligation
 
 _QUICK = (Strategy(),)
 _THOROUGH = (Strategy(), Strategy(Depth.PAIRS), Strategy(matching=False), Strategy(Depth.TRIPLES))
+
+_FOR_LISTS = (
+    Strategy(),
+    Strategy(effort=6),
+    Strategy(laws=Strength.ORDER),
+    Strategy(laws=Strength.EXTENSIONAL, effort=2),
+    Strategy(Depth.PAIRS),
+)
+"""What is thorough with lists. The solver's own instantiation runs away with their laws."""
+
+_RELATIONS = 16
+"""The guarded candidates about the contents of lists in one of several batches."""
 
 _EQUALITIES, _BATCH, _BATCHES = 8, 4, 4
 """Lemmas relate sums in pairs, so one query has few candidates with sums: at most so many
@@ -59,6 +74,10 @@ class Houdini(Ledger):
         self._derived: dict[str, Task] = {}
         """For a task that was discharged as a corollary, the task of deriving its property."""
         self._pool: list[Claim] = []
+        self._lists = {declaration.sort for declaration in model.sorts_of(ListSort)}
+        self._thorough = _FOR_LISTS if self._lists else _THOROUGH
+        self._guarded: set[Claim] = set()
+        """The costly candidates about the contents of lists."""
         self._candidates: Sequence[Candidate] = ()
 
     @property
@@ -77,6 +96,7 @@ class Houdini(Ledger):
     def run(self, candidates: Sequence[Candidate], log: Callable[[str], None]) -> None:
         """Prove as many of the wanted claims as the candidates allow. Raises `OutOfTime`."""
         self._candidates, self.dropped = candidates, dict.fromkeys(self.false)
+        self._guarded = {c.lemma for c in candidates if c.level > PLAIN and self._has_contents(c)}
         self._refill()
         while (found := self._next()) is not None:
             claim, task, needed = found
@@ -159,7 +179,7 @@ class Houdini(Ledger):
     def _discharge(self, claim: Claim, task: Task, needed: Sequence[Claim]) -> bool:
         """Prove an obligation, with few claims besides the `needed` ones."""
         if not task.inductive:
-            return self._prove(task, (), _THOROUGH)
+            return self._prove(task, (), self._thorough)
         hinted = [c for c in (claim, *self.supports.get(claim, ())) if c not in self.dropped]
         if claim in self.supports and (
             self._prove(task, hinted, _QUICK) or self._insist(task, hinted)
@@ -217,6 +237,8 @@ class Houdini(Ledger):
     ) -> Iterator[tuple[Sequence[Claim], Sequence[Strategy]]]:
         """Yield sets of hypotheses, and the strategies to try with each."""
         known = [claim for claim in needed if not isinstance(claim, Assertion)]
+        guarded = [claim for claim in pool if claim in self._guarded and claim not in known]
+        pool = [claim for claim in pool if claim not in self._guarded]
         plain = [claim for claim in pool if not self._has_sums(claim)]
         if not any(map(has_sums, task.formulas)):
             yield [claim for claim in known if not self._has_sums(claim)], _QUICK
@@ -227,9 +249,29 @@ class Houdini(Ledger):
         summing = [claim for claim in pool if self._has_sums(claim) and claim not in known]
         equalities = [*filter(_is_equality, summing)][:_EQUALITIES]
         others = [claim for claim in summing if claim not in equalities]
-        yield [*known, *plain, *equalities], _THOROUGH
+        yield [*known, *plain, *equalities], self._thorough
         for start in range(0, min(len(others), _BATCH * _BATCHES), _BATCH):
             yield [*known, *plain, *equalities, *others[start : start + _BATCH]], _THOROUGH[:2]
+        near = [claim for claim in guarded if self._is_near(claim, task)]
+        if near:
+            yield [*known, *plain, *near], _FOR_LISTS[:3]
+        for start in range(0, min(len(near), _RELATIONS * _BATCHES), _RELATIONS):
+            yield [*known, *plain, *near[start : start + _RELATIONS]], _FOR_LISTS[:2]
+
+    def _has_contents(self, candidate: Candidate) -> bool:
+        """Whether a candidate says more of a list than its length."""
+        return any(
+            isinstance(term, Equal | Operation)
+            and children(term)
+            and children(term)[0].sort in self._lists
+            and term != length(children(term)[0])
+            for formula in (*candidate.given, candidate.conclusion)
+            for term in subterms(formula)
+        )
+
+    def _is_near(self, claim: Claim, task: Task) -> bool:
+        """Whether a task mentions every history that a claim does."""
+        return not any(s.is_history for s in self._hypothesis(claim).symbols - task.symbols)
 
     def _shrink(self, task: Task, needed: Sequence[Claim]) -> None:
         """Take from a core the new claims that it can do without, longest first."""

@@ -92,7 +92,7 @@ class Relations:
         found: dict[Term, Candidate] = {}
         for relation in self._relations():
             key = in_turn(self._frame.variables, relation.term)[1]
-            if key in self._known:
+            if key in self._known or relation.term in self.sheet.given:
                 continue
             if not self._holds(relation.term, self.sheet.rows):
                 self._open.append(relation)
