@@ -34,7 +34,8 @@ def test_paxos_decides_once(accordant: Runner) -> None:
     accordant(PAXOS, body, nodes=SMALL)
 
 
-def test_an_answer_waits_for_its_question(accordant: Runner) -> None:
+@pytest.mark.parametrize("name", ["causal_broadcast", "vector_clocks"])
+def test_an_answer_waits_for_its_question(accordant: Runner, name: str) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
 
@@ -54,7 +55,7 @@ def test_an_answer_waits_for_its_question(accordant: Runner) -> None:
         await cluster.until(lambda: len(delivered("n3")) == 2)
         assert delivered("n3") == ["question", "answer"]
 
-    accordant(GENERATED / "causal_broadcast.py", body, nodes=3)
+    accordant(GENERATED / f"{name}.py", body, nodes=3)
 
 
 def test_what_was_promised_survives(accordant: Runner) -> None:

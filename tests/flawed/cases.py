@@ -128,6 +128,7 @@ CASES = (
         "reads_are_fresh",
     ),
     Case("causal_broadcast_fifo", "causal_broadcast", {"Node": 3}, "causal_order"),
+    Case("vector_clocks_one_ahead", "vector_clocks", {"Node": 3}, "causal_order"),
     Case("money_transfer_credits_twice", "money_transfer", {"Branch": 2}, "nothing_is_created"),
     Case("pn_counter_one_total", "pn_counter", {"Replica": 2}, "exact_when_up_to_date"),
     Case("lineage_missing_inputs", "lineage", {"Worker": 2}, "all_have_the_same"),

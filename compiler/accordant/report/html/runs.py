@@ -115,7 +115,7 @@ def _instance(instance: Data) -> Claim:
             if whole
             else f"Explored to a depth of {plural(instance['depth'], 'step')}.",
             *([f"It omits {instance['missing']}."] if instance["missing"] else []),
-            *(["Steps that leave its range of integers are not taken."] * instance["limited"]),
+            *(["Steps that leave its range of values are not taken."] * instance["limited"]),
         ),
     )
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.exhaustive import Ending, Exploration, Visited
 from accordant.report.text.executions import trace_diagram, trace_text
@@ -63,7 +64,8 @@ def _conclusion(model: Model, found: Exploration) -> str:
     ending = ENDINGS[found.ending]
     said = f"nothing violated in {plural(whole, 'fully explored instance')}"
     if limited := sum(instance.limited for instance in found.visited if instance.complete):
-        said += f", {limited} limited by the range of integers"
+        lists = " or the length of lists" if model.sorts_of(ListSort) else ""
+        said += f", {limited} limited by the range of integers{lists}"
     if not whole:
         said = "nothing violated so far, but no instance was fully explored"
     if found.saved:

@@ -51,7 +51,7 @@ def _names(model: Model, start: Structure, naming: Naming, mark: str) -> Naming:
         elif model.sort(sort.name).atomic:
             name += mark
         names[sort, element] = name
-    return Naming(names)
+    return Naming(names, naming.collections)
 
 
 def _nodes(model: Model, start: Structure, naming: Naming) -> Iterator[tuple[str, Sequence[str]]]:
