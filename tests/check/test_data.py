@@ -85,8 +85,10 @@ def test_short_forms(short: str, long: str) -> None:
 
 def test_a_negative_literal_counts_from_the_end() -> None:
     (short,), (long,) = body("n := xs[-2]"), body("n := xs[len(xs) - 2]")
-    assert isinstance(short, checked.Assign) and isinstance(short.value, checked.Element)
-    assert isinstance(long, checked.Assign) and isinstance(long.value, checked.Element)
+    assert isinstance(short, checked.Assign)
+    assert isinstance(short.value, checked.Element)
+    assert isinstance(long, checked.Assign)
+    assert isinstance(long.value, checked.Element)
     assert short.value.index == long.value.index
     assert (short.value.from_end, long.value.from_end) == (2, 0)
 
@@ -101,7 +103,8 @@ def test_a_matched_field_keeps_its_value_when_the_variable_changes() -> None:
     (statement,) = body("if last is Put(key, v) and v > 0:\n    last := Noop\n    n := v")
     assert isinstance(statement, checked.If)
     let, _, use = statement.branches[0].body  # the unused `key` has no `let`
-    assert isinstance(let, checked.Let) and isinstance(let.pattern, checked.BindPattern)
+    assert isinstance(let, checked.Let)
+    assert isinstance(let.pattern, checked.BindPattern)
     assert isinstance(use, checked.Assign)
     assert use.value == checked.Local(let.pattern.binding, use.span)
 
@@ -120,7 +123,7 @@ def test_a_matched_field_keeps_its_value_when_the_variable_changes() -> None:
         "xss[0][-1] := n",
         "n := sum(i * 2 + x for i, x in enumerate(xs))",
         "n := sum([x for x in s]) + max([x for x in s], default=0)",
-        "n := abs(ask number)",
+        "let a = abs(ask number)",
         "require max(s) > 0",
         "require [n] = ys",
         "s := bump(bump(s))",
@@ -195,7 +198,7 @@ def test_advice_compiles(wrong: str, around: str) -> None:
         ("forall i: int: i != R.xs[0]", False),
         ("forall i: int: i < R.xs[0] or i > R.xs[1]", False),
         ("forall i: int: R.xs[i] > 0", False),
-        ("forall l: list int: is_prefix(R.xs, l) implies l != []", False),
+        ("forall l: list int: is_prefix(R.xs, l) implies len(l) > 0", False),
         ("forall c: map R to int, i: int: c[R] = i implies i > 0", False),
         ("forall o: Op: o != R.last or o is Noop", True),
         ("forall o: Op: o is Noop", False),

@@ -111,8 +111,9 @@ def test_two_phase_commit() -> None:
     assert isinstance(inquire.receiver, checked.SingleNode)
 
 
-FEATURES = tuple(
-    f"tests/emit/specs/{name}.accord" for name in ("integers", "routines", "conveniences")
+FEATURES = (
+    *(f"tests/emit/specs/{name}.accord" for name in ("integers", "routines", "conveniences")),
+    "tests/specs/all_data.accord",
 )
 """Specs for the constructs that `all_constructs.accord` leaves out."""
 
@@ -132,6 +133,7 @@ def test_all_constructs_has_them_all() -> None:
         types.BoolType,
         types.EnumType,
         types.IntType,
+        types.ListType,
         types.MapType,
         types.OpaqueType,
         types.OptionType,
@@ -141,6 +143,7 @@ def test_all_constructs_has_them_all() -> None:
         types.RoleType,
         types.SetType,
         types.TupleType,
+        types.UnionType,
     }
     assert {class_.__name__ for class_ in wanted - used} == set()
 

@@ -91,6 +91,20 @@ def test_an_untidy_spec() -> None:
     assert laid_out(TIDY) == TIDY
 
 
+@pytest.mark.parametrize(
+    ("untidy", "tidy"),
+    [
+        ("xs [ 1 : - 1 ]+[ a,b ]", "xs[1:-1] + [a, b]"),
+        ("xs[ : n+1][ i : ]", "xs[:n + 1][i:]"),
+        ("{ k :xs[ k : ] for k :T }", "{k: xs[k:] for k: T}"),
+        ("m[forall x in[ ] :x]", "m[forall x in []: x]"),
+        ("op is Put ( k,_ )", "op is Put(k, _)"),
+    ],
+)
+def test_lists_maps_and_patterns(untidy: str, tidy: str) -> None:
+    assert laid_out(f"protocol P\nsafety s: {untidy}\n") == f"protocol P\nsafety s: {tidy}\n"
+
+
 @pytest.mark.parametrize("path", SPECS, ids=lambda path: path.stem)
 def test_specs_have_the_layout(path: Path) -> None:
     text = path.read_text("utf-8")

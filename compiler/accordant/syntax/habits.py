@@ -46,8 +46,6 @@ def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | N
         return "a slice has no step: write `[x for (i, x) in enumerate(xs) where i % 2 = 0]`"
     if first.type == "ENUM" and token.type == "LPAR":
         return f"members with fields are the cases of a union: write `union {line[1]}:`"
-    if first.type == "CASE" and token.type == "IF":
-        return "a `case` has no guard: put an `if` in its body"
     if first.type == "CASE" and token.type in {"INT", "TRUE", "FALSE"}:
         return "`match` is for unions, enums and options: compare other values with `if`"
     if first.type == "UNION" and len(line) == 2:

@@ -266,7 +266,9 @@ def _conditional(place: Place) -> Iterator[Repair]:
             if place.accepts("TRUE")
             else "`if` is not allowed here",
             span_of(place.token, place.source),
-            "write `a if c else b`, or use an `if` statement",
+            "a `case` has no guard: put an `if` in its body"
+            if place.line[0].type == "CASE"
+            else "write `a if c else b`, or use an `if` statement",
         ),
         (place.make("TRUE", "true"),) if place.accepts("TRUE") else (),
         skip=length,
