@@ -10,7 +10,7 @@ import random
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, lru_cache
 from itertools import combinations_with_replacement, islice, product
 from typing import NamedTuple, cast
 
@@ -40,6 +40,12 @@ _WHOLES = 8
 
 _CASES = 32
 """The most combinations of the cases of the options and unions of one history."""
+
+
+@lru_cache(maxsize=1 << 14)
+def row_rank(row: Row) -> str:
+    """Return a key that orders rows with lists and maps in the same way in every process."""
+    return str(rank(row))
 
 
 class Inner(NamedTuple):
@@ -304,7 +310,7 @@ class Sheet:
             if i not in free:
                 value = evaluate(term, state, {})
                 rows = [row for row in rows if row[i] == value]
-        order = rank if self._samples.templates.collections else repr
+        order = row_rank if self._samples.templates.collections else repr
         found = [tuple([row[i] for i in free]) for row in sorted(rows, key=order)]
         if not self.frame.further:
             return found

@@ -8,9 +8,8 @@ from functools import partial
 from typing import cast
 
 from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.operations import rank
 from accordant.finite.structure import Row, Structure, Value
-from accordant.inference.numeric.frames import Frame, Inner, Sheet, variable
+from accordant.inference.numeric.frames import Frame, Inner, Sheet, row_rank, variable
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.shapes import cases_of, stored_parts
 from accordant.model.forms import instantiate
@@ -102,7 +101,7 @@ def joined(templates: Templates, frame: Frame, later: Iterable[Frame]) -> Iterat
 
 def _own(sheet: Sheet) -> Iterator[Term]:
     """Yield the lists and maps that belong to no smaller frame."""
-    for column in sheet.wholes:
+    for column in sheet.wholes if sheet.frame.inner is None else ():
         if isinstance(column.term, Var) or sheet.is_own(column):
             yield column.term
 
@@ -147,7 +146,7 @@ def _numbered(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Ite
 
 def _keys(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
     entries = cast("Iterable[tuple[Row, Row]]", evaluate(whole, state, values))
-    return sorted((key for key, _ in entries), key=rank)
+    return sorted((key for key, _ in entries), key=row_rank)
 
 
 def _value(columns: Sequence[Term], state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
@@ -159,4 +158,4 @@ def _all(sort: Sort, state: Structure, values: Mapping[Var, Value]) -> Iterable[
 
 
 def _rows(symbol: Symbol, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
-    return sorted(state.relations[symbol], key=rank)
+    return sorted(state.relations[symbol], key=row_rank)

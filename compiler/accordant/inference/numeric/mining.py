@@ -136,8 +136,13 @@ class Miner:
         self.candidates[old:] = [
             one
             for one in self.candidates[old:]
-            if one.conclusion != TRUE and (templates.are_flat or templates.can_state(one.lemma))
+            if one.conclusion != TRUE and (templates.are_flat or self._is_useful(one))
         ]
+
+    def _is_useful(self, candidate: Candidate) -> bool:
+        given = {part for term in candidate.given for part in conjuncts(term)}
+        restates = given.issuperset(conjuncts(candidate.conclusion))
+        return not restates and self._samples.templates.can_state(candidate.lemma)
 
     def _sheets(self, some: Iterable[Frame]) -> Iterator[Sheet]:
         for frame in some:

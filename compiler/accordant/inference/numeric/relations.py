@@ -44,6 +44,7 @@ from accordant.model.term import (
     exists,
     free_variables,
     negation,
+    subterms,
     symbols_of,
 )
 
@@ -67,6 +68,7 @@ class _Relation(NamedTuple):
     lists: tuple[Term, ...]
     stronger: tuple[Term, ...] = ()
     level: int = PLAIN
+    guardable: bool = True
 
 
 class Relations:
@@ -80,6 +82,9 @@ class Relations:
         self._masks: dict[Term, int] = {}
         self._open: list[_Relation] = []
         self._lists = [c.term for c in sheet.wholes if self._mask(_has_elements(c.term))]
+        if self._frame.is_pair:
+            self._lists = [term for term in self._lists if isinstance(term, Var)]
+        self._roles = {sort for sort, _ in samples.templates.model.role_sorts()}
         plain = (c.term for c in sheet.quantities if c.template.origin == "stored")
         integers = [term for term in plain if not isinstance(term, Operation)]
         self._offsets = sorted(integers, key=lambda term: not isinstance(term, Var))[:_OFFSETS]
@@ -92,10 +97,10 @@ class Relations:
         found: dict[Term, Candidate] = {}
         for relation in self._relations():
             key = in_turn(self._frame.variables, relation.term)[1]
-            if key in self._known or relation.term in self.sheet.given:
+            if key in self._known:
                 continue
             if not self._holds(relation.term, self.sheet.rows):
-                self._open.append(relation)
+                self._open += [relation] * relation.guardable
             elif self._covers(relation.term):
                 if self._frame.is_plain:
                     self._known.add(key)
@@ -122,12 +127,16 @@ class Relations:
 
     def _relations(self) -> Iterator[_Relation]:
         """Yield the relations among a frame's lists and values, each after the stronger ones."""
-        for pair in combinations(self._lists, 2):
+        inner = self._frame.inner
+        of_element = inner is not None and inner.guard != TRUE and not self._frame.is_pair
+        for pair in () if of_element else combinations(self._lists, 2):
             if pair[0].sort == pair[1].sort:
                 yield _Relation(Equal(*pair), pair)
                 if isinstance(self._declared[pair[0].sort], ListSort):
                     yield from self._between(*pair)
         for whole in self._lists:
+            if inner is not None and of_element and whole in subterms(inner.guard):
+                continue
             declaration = self._declared[whole.sort]
             if isinstance(declaration, ListSort):
                 yield from self._within(whole, declaration.element)
@@ -143,7 +152,9 @@ class Relations:
         others = [length(t) for t in self._lists if t.sort == first.sort and t not in pair]
         for part, whole in permutations(pair):
             for offset in (*self._offsets, *others):
-                yield _Relation(_is_slice(part, whole, offset, end=False), pair)
+                yield _Relation(
+                    _is_slice(part, whole, offset, end=False), pair, guardable=offset not in others
+                )
             for offset in self._offsets:
                 yield _Relation(_is_slice(part, whole, offset, end=True), pair)
                 agreed = (at_most(ZERO, offset), prefix(sliced(part, ZERO, offset), whole))
@@ -180,8 +191,10 @@ class Relations:
                 yield tuple(instantiate(t, dict(zip(free, row, strict=True))) for t in case)
 
     def _covers(self, *terms: Term) -> bool:
+        """Whether a statement belongs to this frame. One about a message mentions a field."""
         used = frozenset[Var]().union(*map(free_variables, terms))
-        return self._frame.needs(used)
+        fields = {v for v in self._frame.variables if v.sort not in self._roles}
+        return self._frame.needs(used) and not (fields and used.isdisjoint(fields))
 
     # --- conditions ---------------------------------------------------------------------------
 
@@ -197,16 +210,20 @@ class Relations:
                 terms.append(Equal(one, other))
                 if less := orders.get(one.sort):
                     terms += (Apply(less, (one, other)), Apply(less, (other, one)))
-        terms += (at_most(offset, ZERO) for offset in self._offsets)
-        terms += map(_has_elements, self._lists)
         for offset, whole in product(self._offsets, self._lists):
             terms += (at_most(offset, length(whole)), at_most(length(whole), offset))
         found: dict[int, Term] = {}
-        for term in dict.fromkeys(terms):
+        positive = [negation(at_most(t, ZERO)) for t in (*self._offsets, *map(length, self._lists))]
+        for term in dict.fromkeys((*positive, *terms)):
+            if isinstance(term, Equal) and self._are_nodes(term.left, term.right):
+                continue
             found.setdefault(self._mask(term), term)
-            if len(conjuncts(term)) == 1:
+            if len(conjuncts(term)) == 1 and term not in positive:
                 found.setdefault(self._every & ~self._mask(term), negation(term))
         return {rows: term for rows, term in found.items() if rows not in (0, self._every)}
+
+    def _are_nodes(self, *terms: Term) -> bool:
+        return all(isinstance(term, Var) and term.sort in self._roles for term in terms)
 
     def _guards_of(self, relation: _Relation) -> Iterator[tuple[Term, ...]]:
         broken, telling = self._every & ~self._mask(relation.term), self._every

@@ -20,6 +20,7 @@ from accordant.deadline import Deadline, OutOfTime
 from accordant.inference.search.cti import Core
 from accordant.model.forms import numbered, rename
 from accordant.model.system import Action, Model
+from accordant.model.tags import padding_invariants
 from accordant.model.term import (
     BOOL,
     Apply,
@@ -31,6 +32,7 @@ from accordant.model.term import (
     conjunction,
     exists,
     implication,
+    symbols_of,
 )
 from accordant.modelcheck.bmc.expansion import MOST_VARIABLES
 from accordant.modelcheck.bmc.ground import Choice, Grounder, Place, PlaceRow
@@ -83,6 +85,9 @@ class Transition:
         self.state = range(2, self.circuit.count + 1)
         self.clauses: list[Clause] = [*before.rigid_constraints, *before.one_value_each(mutable)]
         self.clauses += [[before.closed(axiom.formula)] for axiom in model.axioms]
+        for padding in padding_invariants(model):  # the grounder itself pads relations
+            if any(s.mutable and s.result != BOOL for s in symbols_of(padding.formula)):
+                self.clauses.append([before.closed(padding.formula)])
         self.inputs: dict[Symbol, Apply] = {}
         self._parameters = {action.name: self._inputs_of(action) for action in model.actions}
         self.taken = {action.name: before.closed(self._is(action)) for action in model.actions}

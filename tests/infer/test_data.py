@@ -1,0 +1,134 @@
+"""Inference for lists, maps and unions: what it proves, and that what it prints can be read back."""
+
+from random import Random
+
+import pytest
+from accordant.api.inferred import extended
+from accordant.deadline import Deadline
+from accordant.finite.structure import Structure
+from accordant.finite.successors import machine
+from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.find import Options, find
+from accordant.inference.numeric.abstraction import Abstraction
+from accordant.inference.numeric.candidate import GUARDED, PLAIN
+from accordant.inference.numeric.frames import Samples
+from accordant.inference.numeric.lengths import Lengths
+from accordant.inference.numeric.mining import Miner
+from accordant.inference.numeric.templates import Templates
+from accordant.inference.numeric.walks import Walks
+from accordant.inference.printing.declare import declarations
+from accordant.inference.printing.grouping import meanings
+from accordant.model.term import conjunction
+from accordant.model.validate import validate
+
+from tests.compiling import ROOT
+from tests.infer.specimens import random_lemmas, smallest
+from tests.infer.test_integers import compiled, statuses
+
+SLOW = "acknowledged chain entries epochs operations pods queue snapshots".split()
+PATHS = {
+    path.stem: path
+    for folder in ("lists", "unions")
+    for path in sorted((ROOT / "tests/infer" / folder).glob("*.accord"))
+}
+
+
+def bodies(found):
+    return [" ".join(d.text.split(":", 1)[1].split()) for d in found.invariants]
+
+
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=[pytest.mark.slow] * (name in SLOW)) for name in PATHS]
+)
+def test_it_is_proved_from_safety_alone(name):
+    one = compiled(PATHS[name].read_text())
+    found = find(one.model, Options(seconds=300.0))
+    assert found.complete, found.reason
+    assert found.invariants
+    assert statuses(one, found) == {"proved"}
+    if name == "mirror":
+        assert bodies(found) == [
+            "forall i: int, l: list Command: "
+            "sent Batch(i, l) implies i >= 0 and l = Primary.log[i:i + len(l)]"
+        ]
+
+
+def test_a_follower_that_takes_any_batch_is_not_proved():
+    flawed = PATHS["mirror"].read_text().replace("offset = len(log) and ", "")
+    found = find(compiled(flawed).model)
+    assert (found.complete, found.reason) == (False, "a random execution violates prefix")
+
+
+# --- printing -----------------------------------------------------------------------------------
+
+
+def scrambled(model, states, random, count):
+    """Return states whose variables come from different executions, so that lemmas can fail."""
+    found = []
+    for state in random.choices(states, k=count):
+        alike = [other for other in states if other.carriers == state.carriers]
+        relations, functions, donors = dict(state.relations), dict(state.functions), {}
+        for symbol in (symbol for symbol in model.symbols if symbol.mutable):
+            donor = donors.setdefault((symbol.holder, symbol.declared), random.choice(alike))
+            if symbol in relations:
+                relations[symbol] = donor.relations[symbol]
+            else:
+                functions[symbol] = donor.functions[symbol]
+        found.append(Structure(state.carriers, relations, functions))
+    return found
+
+
+def printable(templates, states, random, count):
+    """Return mined lemmas, and random ones about the abstraction, translated back."""
+    miner = Miner(Samples(templates, states, 0), Deadline(None))
+    miner.mine(PLAIN)
+    miner.mine(GUARDED)
+    mined = random.sample(miner.candidates, min(count, len(miner.candidates)))
+    lengths = Lengths(templates.model)
+    abstraction = Abstraction(lengths.model)
+    abstract = abstraction.model([])
+    assert validate(abstract) == []
+    words = vocabulary(abstract)
+    guessed = random_lemmas(words, count) if sum(not word.rigid for word in words) > 1 else ()
+    translated = map(lengths.concrete, filter(None, map(abstraction.concrete, guessed)))
+    return [*(candidate.lemma for candidate in mined), *filter(templates.can_state, translated)]
+
+
+def round_trip(text, count=30):
+    one, random = compiled(text), Random(0)
+    templates = Templates(one.model)
+    states = Walks(one.model, smallest(one.model), templates.literals, 0).states(8, Deadline(None))
+    groups = [meaning.lemmas for meaning in meanings(printable(templates, states, random, count))]
+    printed, taken = [], {property_.name for property_ in one.model.properties}
+    for lemmas in groups:
+        printed += declarations(one.model, lemmas, taken)
+        taken.add(printed[-1].name)
+    formulas = {p.name: p.formula for p in extended(one, printed).model.properties}
+    truths, compile_ = set(), machine(one.model).compile
+    states = scrambled(one.model, states, random, 12)
+    for lemmas, declaration in zip(groups, printed, strict=True):
+        meant = compile_(conjunction(lemma.formula for lemma in lemmas))
+        read = compile_(formulas[declaration.name])
+        for state in states:
+            assert read(state) == meant(state), declaration.text
+            truths.add(meant(state))
+    return truths
+
+
+@pytest.mark.parametrize("name", ["clocks", "entries", "locks", "operations"])
+def test_printed_invariants_compile_and_mean_the_same(name):
+    assert round_trip(PATHS[name].read_text()) == {True, False}
+
+
+@pytest.mark.slow
+def test_round_trip_with_every_kind_of_data():
+    assert round_trip((ROOT / "tests/specs/all_data.accord").read_text(), 200) == {True, False}
+
+
+def test_the_abstraction_keeps_the_length_of_a_list():
+    model = compiled(PATHS["acknowledged"].read_text()).model
+    lengths = Lengths(model)
+    abstraction = Abstraction(lengths.model)
+    logs = [s for s in abstraction.symbols.values() if s.declared == "log"]
+    assert len(logs) == 2
+    assert all(log.result in abstraction.counters for log in logs)
