@@ -45,7 +45,7 @@ def broken_assumptions(protocol: checked.Protocol, names: Names, place: str) -> 
     lines.append("    broken: list[tuple[str, tuple[NodeId, ...]]] = []")
     for assumption in protocol.assumptions:
         line = source_line(protocol.source, assumption.span.line, place)
-        lines.append(f"    {comment(line)}")
+        lines.append(comment(line, "    "))
         for loops, condition in writer.failures(assumption.body):
             who = [name for name, type_ in loops if isinstance(type_, RoleType)]
             members = f"({', '.join(who)}{',' if len(who) == 1 else ''})"

@@ -137,7 +137,7 @@ class ModuleWriter:
         if unconventional(self.protocol, self.names):
             lines.append("# Names are as the spec has them.")
             lines.append("# ruff: noqa: E741, N801, N802, N803, N806, N815")
-        if "_defined(lambda" in text:
+        if "def _defined(" in text:
             lines += ["# Each lambda is called at once.", "# ruff: noqa: B023"]
         return [*lines, ""] if lines else []
 

@@ -263,11 +263,8 @@ class _Statement:
                 return concat(self.operand(value, level), f".{attribute}")
             case ast.Subscript(value=value, slice=index):
                 return concat(self.operand(value, level), self.index(index, level))
-            case ast.IfExp(test=test, body=then, orelse=otherwise):
-                parts = (self.operand(then, level), level.line(), "if ", self.operand(test, level))
-                return level.group(
-                    concat(*parts, level.line(), "else ", self.operand(otherwise, level))
-                )
+            case ast.IfExp():
+                return level.group(self.conditional(node, level))
             case ast.SetComp(elt=element, generators=generators):
                 return _brackets("{", Group(self.comprehension(element, *generators)), "}", level)
             case ast.DictComp(key=key, value=value, generators=generators):
@@ -278,9 +275,9 @@ class _Statement:
                 stop = "" if upper is None else concat(" ", self.expression(upper, _INSIDE))
                 return concat(start, ":", stop)
             case ast.Lambda(args=ast.arguments(args=[]), body=body):
-                return concat("lambda: ", self.optional(body))
+                return concat("lambda: ", self.lambda_body(body))
             case ast.Lambda(args=ast.arguments(args=[parameter]), body=body):
-                return concat(f"lambda {parameter.arg}: ", self.optional(body))
+                return concat(f"lambda {parameter.arg}: ", self.lambda_body(body))
             case ast.Starred(value=value):
                 return concat("*", self.expression(value, level))
             case ast.Tuple(elts=[single]):
@@ -302,6 +299,23 @@ class _Statement:
                 return _brackets("[", Group(self.comprehension(element, generator)), "]", level)
             case _:
                 return self.flat(node)
+
+    def lambda_body(self, body: ast.expr) -> Doc:
+        """Return the body of a lambda, which breaks only after the call around it has."""
+        content = self.expression(body, _INSIDE)
+        if isinstance(body, ast.Call | ast.Subscript | ast.Tuple):
+            return content
+        return _optional_parentheses(Frame(), content)
+
+    def conditional(self, node: ast.IfExp, level: _Level) -> Doc:
+        """Return a conditional expression; those in its `else` break together with it."""
+        last = node.orelse
+        if isinstance(last, ast.IfExp) and not self.parenthesized(last):
+            rest = self.conditional(last, level)
+        else:
+            rest = self.operand(last, level)
+        then, test = self.operand(node.body, level), self.operand(node.test, level)
+        return concat(then, level.line(), "if ", test, level.line(), "else ", rest)
 
     def operand(self, node: ast.expr, level: _Level) -> Doc:
         """Return an operand, in parentheses if they were written."""
