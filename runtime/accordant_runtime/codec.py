@@ -112,7 +112,7 @@ class Codec:
                 return {"sha256": checksum, "size": size}
             case enum.Enum():
                 return value.value
-            case tuple():
+            case tuple() | list():
                 return [self.encode(part) for part in value]
             case frozenset() | set():
                 return sorted((self.encode(part) for part in value), key=json.dumps)

@@ -9,7 +9,6 @@ from itertools import product
 from typing import Any
 
 import pytest
-from accordant.diagnostics import SpecError
 from accordant.emit import emit
 from accordant.finite.quorums import evaluate_condition
 from accordant.lower.protocol import lower
@@ -188,7 +187,7 @@ def test_ghosts_leave_no_trace() -> None:
     assert "all_kept" not in SOURCE
 
 
-def test_whole_maps_are_refused() -> None:
+def test_a_whole_map_is_copied() -> None:
     text = """\
 protocol P
 opaque Item
@@ -198,12 +197,12 @@ role Worker:
     other: map Item to bool
     on request Copy: one := other
 """
-    try:
-        protocol = compiled_text(text)
-    except SpecError:
-        return  # the checker refuses it already
-    with pytest.raises(SpecError):
-        emit(protocol, spec_path="p.accord", proved=False)
+    module = loaded_text(emit(compiled_text(text), spec_path="p.accord", proved=False), "copying")
+    node = module.Worker("w", module.Cluster(("w",)))
+    node.other |= {"x": True, "y": False}
+    node.request(module.Copy())
+    node.other.clear()
+    assert node.one == {"x": True}
 
 
 def test_the_order_of_effects_does_not_depend_on_hashes() -> None:

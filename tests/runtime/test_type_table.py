@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 from pathlib import Path
+from typing import Any, get_args
 
 import pytest
 from accordant_runtime.legacy_types import derive_table, from_annotation
@@ -16,6 +17,18 @@ from tests.emit.building import SPECS, emitted, loaded
 from tests.runtime.building import PAXOS, module_of
 
 WITHOUT_TABLE = [("\nTYPES:", "\n_UNUSED:")]
+
+
+def with_lists(entry: Any) -> Any:
+    """Return a derived entry with `tuple[T, ...]` as a list, which no older module has."""
+    match entry:
+        case ("tuple", element, "..."):
+            return "list", with_lists(element)
+        case tuple():
+            return tuple(map(with_lists, entry))
+        case dict():
+            return {name: with_lists(part) for name, part in entry.items()}
+    return entry
 
 
 @pytest.mark.parametrize("spec", SPECS)
@@ -34,8 +47,18 @@ def test_the_table_agrees_with_the_annotations(spec: str) -> None:
             }
             # Constants are drawn in this order, so a seed depends on it.
             assert list(parts["constants"]) == list(module.TYPES[class_.name][1]["constants"])
+    for name, alias in vars(module).items():
+        if module.TYPES.get(name, ())[:1] == ("union",):
+            cases = [case.__name__ for case in get_args(alias) or (alias,)]
+            assert list(module.TYPES[name][1].values()) == cases
+            derived[name] = module.TYPES[name]
+            for case in cases:
+                fields = getattr(module, case).__annotations__.items()
+                derived[case] = "case", {field: from_annotation(hint) for field, hint in fields}
     # Annotations do not tell the spec's integer literals.
-    assert derived == {name: entry for name, entry in module.TYPES.items() if name != "int"}
+    assert with_lists(derived) == {
+        name: entry for name, entry in module.TYPES.items() if name != "int"
+    }
 
 
 def test_shapes_come_from_the_table_alone() -> None:

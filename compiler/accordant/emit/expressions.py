@@ -251,10 +251,7 @@ class Expressions:
             case checked.MapOf():
                 return self.map_of(node)
             case checked.Updated():
-                arguments = [self.texts((node.subject, node.key, node.value))]
-                if isinstance(node.type, MapType):
-                    return Code(f"_with_entry({arguments[0]}, {self.absent(node.type)})")
-                return Code(f"_with_element({arguments[0]})")
+                return self.updated(node)
             case checked.UnionValue():
                 return Code(f"{self.names.type(node.case)}({self.texts(node.parts)})")
             case checked.IsCase():
@@ -388,6 +385,21 @@ class Expressions:
     def stored(self, place: str, type_: Type) -> Code:
         """Return the value at a place in a variable; a whole map is copied."""
         return Code(frozen(place, type_, self.names) if isinstance(type_, MapType) else place)
+
+    def updated(self, node: checked.Updated) -> Code:
+        """Return a copy of a list or map with one change; changes of `{}` are a literal."""
+        changes: list[checked.Updated] = []
+        start: checked.Expression = node
+        while isinstance(start, checked.Updated):
+            changes.insert(0, start)
+            start = start.subject
+        if isinstance(start, checked.EmptyMap):
+            entries = (f"{self.text(one.key)}: {self.fixed(one.value).text}" for one in changes)
+            return Code(f"_map({{{', '.join(entries)}}}, {self.absent(node.type)})")
+        arguments = self.texts((node.subject, node.key, node.value))
+        if isinstance(node.type, MapType):
+            return Code(f"_with_entry({arguments}, {self.absent(node.type)})")
+        return Code(f"_with_element({arguments})")
 
     def map_of(self, node: checked.MapOf) -> Code:
         """Return a map comprehension; linters ask for `fromkeys` if all values are the same."""

@@ -455,10 +455,7 @@ class Body(Conditions):
             keys = place
         self.lines.add(f"for {key} in {in_order(keys, variable.type.key) if durable else keys}:")
         self.lines.depth += 1
-        nested = types.depth(variable.type) > 1
-        if durable and nested:
-            self.note_entries(variable, [key], "{}")
-        elif durable and holds_lists(variable):
+        if durable and holds_lists(variable):
             old, new = f"{place}[{key}]", self.expressions.fixed_default(variable)
             where = f"writes, {literal(variable.name)}, ({key},)"
             self.lines.add(f"self._lists.replaced({where}, {old}, {new})")
@@ -469,7 +466,7 @@ class Body(Conditions):
                 str(self.expressions.fixed_default(variable)),
             )
         self.lines.add(f"del {place}[{key}]")
-        if durable and not (nested or holds_sets(variable) or holds_lists(variable)):
+        if durable and not (holds_sets(variable) or holds_lists(variable)):
             self.lines.add(f"note(writes, {self.initial_arguments(variable, f'({key},)')})")
         self.lines.depth -= 1
 
