@@ -90,7 +90,8 @@ class Data(Expressions):
                 if not keys:
                     return None
                 name = self.name("x")
-                return f"{{{name}: {of(value, place.plus((name, key)))} for {name} in {r.choice(keys)}}}"
+                entry = of(value, place.plus((name, key)))
+                return f"{{{name}: {entry} for {name} in {r.choice(keys)}}}"
             case "set" if source is not None and source[1].parts == type_.parts:
                 return f"set({source[0]})"
             case "set" if type_.parts == (INT,):

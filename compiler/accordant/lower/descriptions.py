@@ -17,16 +17,15 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from accordant.lower.shapes import Shapes
-from accordant.lower.values import Columns, Names, OptionValue, all_equal
+from accordant.lower.values import Columns, Names, OptionValue, all_equal, is_present
 from accordant.model import forms
 from accordant.model.layout import Leaf, Product, Variant, leaves
 from accordant.model.operations import empty, entry
 from accordant.model.sorts import ListSort, MapSort
-from accordant.model.substitute import exists_conjunction
+from accordant.model.substitute import exists_conjunction, substitute
 from accordant.model.system import Content, Effect, Model
 from accordant.model.term import (
     BOOL,
-    FALSE,
     ZERO,
     Apply,
     AtMost,
@@ -42,7 +41,6 @@ from accordant.model.term import (
     Var,
     children,
     conjunction,
-    conjuncts,
     disjunction,
     forall,
     free_among,
@@ -57,14 +55,13 @@ _TERMS: Final = get_args(Term)
 
 
 def described(shapes: Shapes, names: Names, shape: Variant, option: OptionValue) -> Columns:
-    """Return the columns of an option as descriptions."""
-    sorts = leaves(shape)
-    sort = Sort(f"option ({', '.join(column.name for column in sorts[1:])})")
-    of = MapSort(sort, Product(()), Product(tuple(map(Leaf, sorts))), (FALSE, *shape.blanks))
-    shapes.descriptions[sort] = of
-    row = (names.fresh("is_some", BOOL), *names.for_shape(option.shape, "content"))
-    holds = conjunction((row[0], option.some(row[1:])))
-    return _columns(of, Join(row, Ite(holds, entry(sort, (), row), empty(sort))))
+    """Return the columns of an option: its tag, and descriptions for the content."""
+    sort = Sort(f"option ({', '.join(column.name for column in leaves(option.shape))})")
+    value = Product(tuple(map(Leaf, leaves(option.shape))))
+    of = shapes.descriptions[sort] = MapSort(sort, Product(()), value, shape.blanks)
+    row = names.for_shape(option.shape, "content")
+    whole = Join(row, Ite(option.some(row), entry(sort, (), row), empty(sort)))
+    return is_present(option, names), *_columns(of, whole)
 
 
 def _columns(of: MapSort, whole: Term) -> Columns:
@@ -142,17 +139,20 @@ class _Eliminator:
         variables: list[Var] = []
         known: list[Term] = []
         names: dict[Term, Term] = {}
-        for whole in dict.fromkeys(found for term in terms for found in self._within(term)):
-            if not set(variables).isdisjoint(whole.variables):
-                continue  # another instance of the same one, which the next round binds inside
+        wholes = dict.fromkeys(found for term in terms for found in self._within(term))
+        fresh = Names(v.name for t in terms if wholes for v in subterms(t) if isinstance(v, Var))
+        for whole in wholes:
+            of, row = (
+                self._shapes.descriptions[whole.sort],
+                tuple(fresh.fresh(f"{v.name}'", v.sort) for v in whole.variables),
+            )
             assert isinstance(whole.body, Ite)
-            of, (tag, *row) = self._shapes.descriptions[whole.sort], whole.variables
-            holds = conjunction(part for part in conjuncts(whole.body.condition) if part != tag)
-            absent = negation(exists_conjunction(row, (holds,)))
-            none = conjunction((all_equal(whole.variables, of.default), absent))
-            variables += whole.variables
-            known.append(disjunction((whole.body.condition, none)))
-            names.update(zip(_columns(of, whole), whole.variables, strict=True))
+            condition = whole.body.condition
+            holds = substitute(condition, dict(zip(whole.variables, row, strict=True)))
+            absent = negation(exists_conjunction(whole.variables, (condition,)))
+            variables += row
+            known.append(disjunction((holds, conjunction((all_equal(row, of.default), absent)))))
+            names.update(zip(_columns(of, whole), row, strict=True))
         return variables, conjunction(known), names
 
     def _within(self, term: Term) -> Iterator[Join]:

@@ -17,7 +17,18 @@ from msgspec.structs import replace
 from accordant.check import checked
 from accordant.diagnostics import Span
 from accordant.model.system import Action, Assertion, Content, Received, Requested, TimedOut
-from accordant.model.term import FALSE, TRUE, Term, conjunction, conjuncts, free_variables, negation
+from accordant.model.term import (
+    FALSE,
+    TRUE,
+    And,
+    Implies,
+    Term,
+    conjunction,
+    conjuncts,
+    disjunction,
+    free_variables,
+    negation,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +94,7 @@ def raising_actions(action: Action, found: Sequence[Raising]) -> Iterator[Action
     for field in trigger.fields if isinstance(trigger, Received | Requested | TimedOut) else ():
         given.update(field.variables, () if field.present is None else (field.present,))
     for number, one in enumerate(found, 1):
-        guard = conjunction((one.guard, negation(one.assertion.formula)))
+        guard = conjunction((one.guard, _violated(one.assertion.formula)))
         parts, used, contents = conjuncts(guard), given | free_variables(guard), list[Content]()
         for content in reversed(one.contents):
             if not used.isdisjoint(content.variables):
@@ -116,6 +127,15 @@ def raising_actions(action: Action, found: Sequence[Raising]) -> Iterator[Action
             effects=(),
             raises=True,
         )
+
+
+def _violated(formula: Term) -> Term:
+    """Return the negation, with the conditions of an implication as conjuncts for joins to use."""
+    if isinstance(formula, Implies):
+        return conjunction((formula.left, _violated(formula.right)))
+    if isinstance(formula, And):
+        return disjunction(map(_violated, formula.operands))
+    return negation(formula)
 
 
 def is_ghost(statement: checked.Statement) -> bool:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from accordant.check import checked, types, walk
-from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.lower.expressions import Scope
 from accordant.lower.storage import Storage
 from accordant.lower.values import Names
@@ -58,9 +57,7 @@ def lower_scenario(
                 )
                 return (Element(case.name, shape.tag), *payload)
             case _:
-                message = "`_` can't stand for a part of a list, set or map"
-                help_ = "give the part a name, or write `_` for the whole collection"
-                raise SpecError((Diagnostic(Code.TYPE_MISMATCH, message, expression.span, help_),))
+                raise AssertionError("the checker keeps `_` out of collections")
 
     def given(
         field: checked.Field, expression: checked.Expression | None, timer: bool

@@ -33,6 +33,7 @@ from accordant.model.tags import padded
 from accordant.model.term import (
     TRUE,
     And,
+    Implies,
     Term,
     Var,
     conjunction,
@@ -79,6 +80,7 @@ class StepScope(Scope):
         self.obligations = Obligations()
         self.raising: list[Raising] = []
         self._matched: list[Content] = []  # parameters that the present decision will fix
+        self._checked: list[Term] = []  # what the actions for `raising` show
         self._stored: dict[Term, tuple[Var, ...]] = {}  # contents of options, by their formulas
         self.assumptions: list[Term] = []
         self.sets: list[Term] = []
@@ -206,7 +208,11 @@ class StepScope(Scope):
     def facts(self) -> set[Term]:
         """Return the facts, with those of the guard so far, the path and the loops."""
         known = (*self.guard, self._path, self._rounds, self._round_condition)
-        return super().facts().union(*map(conjuncts, known))
+        found = super().facts().union(*map(conjuncts, known))
+        for formula in self._checked:
+            if isinstance(formula, Implies) and found.issuperset(conjuncts(formula.left)):
+                found.update(conjuncts(formula.right))
+        return found.union(self._checked)
 
     def _assert(self, what: str, formula: Term, span: Span, evaluated: bool = False) -> None:
         self.obligations.add(f"{what} at line {span.line}{self._calls}", formula, span, evaluated)
@@ -222,6 +228,7 @@ class StepScope(Scope):
         """Require a condition by which the node may refuse the step; see `obligations`."""
         self._oblige()
         for assertion in self.obligations.take(evaluated_only=True):
+            self._checked += conjuncts(assertion.formula)
             place = self.parameters.index
             contents = sorted((*self.contents, *self._matched), key=lambda c: place(c.variables[0]))
             self.raising.append(Raising(assertion, conjunction(self.guard), tuple(contents)))
