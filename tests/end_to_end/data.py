@@ -46,7 +46,7 @@ class Data(Expressions):
             there = f"len({text}) > {max(int(index), -int(index) - 1)}"
         else:
             index = f"{self.expression(INT, place, 0)} + 1"
-            there = f"0 <= {index} and {index} < len({text})"
+            there = f"0 <= {index} {self.random.choice(('', f'and {index} '))}< len({text})"
         return f"{text}[{index}]", "true" if self.chance(0.4 if place.formula else 0.04) else there
 
     def case(self, place: Place) -> tuple[str, Place]:
@@ -85,6 +85,8 @@ class Data(Expressions):
                 return f"[{of(element, inner)} for {binder}]"
             case "map" if type_ in self.nested:
                 key, value = type_.parts
+                if self.chance(0.3):
+                    return f"{{{of(key)}: {of(value)}}}"
                 keys = [t for t, known in place.readable if known in (set_of(key), list_of(key))]
                 keys += [str(key)] * (key.kind in ("role", "enum")) + ["range(0, 2)"] * (key == INT)
                 if not keys:
@@ -138,7 +140,7 @@ class Data(Expressions):
 
     def _about_data(self, place: Place, depth: int) -> str | None:
         r = self.random
-        found = self.some(place, r.choice(("list", "list", "union", "map")))
+        found = self.some(place, r.choice(("list", "list", "union", "map", "option")))
         if found is None:
             return None
         text, type_ = found
@@ -152,6 +154,9 @@ class Data(Expressions):
 
         if type_.kind == "map":
             return f"({about(place.plus(found))})" if type_ in self.nested else None
+        if type_.kind == "option":
+            name = self.name("c")
+            return f"({text} is some {name} and {about(place.plus((name, type_.parts[0])))})"
         if type_.kind == "union":
             pattern, inner = self.case(place)
             if inner == place or self.chance(0.3):
@@ -210,6 +215,7 @@ class Data(Expressions):
         if type_.kind in ("list", "set") and self.chance(0.6):
             element = self.expression(type_.parts[0], place, 1)
             forms = [f"{target}.append({element})", f"{target} += [{element}]"]
+            forms += [f"{target} += {element}"] * (type_.parts[0].kind != "list")
             line = r.choice(forms) if type_.kind == "list" else f"{target} += {{{element}}}"
         if tests[1:]:
             line = f"if {' and '.join(tests[1:])}: {line}"

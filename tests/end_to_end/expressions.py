@@ -372,6 +372,8 @@ class Expressions(Declarations):
         arguments = []
         for _, type_ in fields:
             argument = None if self.chance(0.4) else self.expression(type_, place, 1)
+            if type_.kind == "union" and self.chance(0.3):
+                argument = r.choice(("Put(_, _)", "Get(_)"))
             arguments.append("_" if argument is None else argument)
         text = f"{kind} {name}" + (f"({', '.join(arguments)})" if arguments else "")
         if kind == "sent" and self.chance(0.5):

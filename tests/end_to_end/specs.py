@@ -22,6 +22,7 @@ from tests.end_to_end.declarations import (
     Role,
     Type,
     Variable,
+    list_of,
     option,
     set_of,
 )
@@ -204,9 +205,16 @@ class Generator(Data):
         name = self.name("m")
         return f"{text} is some {name}", place.plus((name, content))
 
-    def guard(self, place: Place, depth: int = 1) -> tuple[str, Place] | None:
-        """Return a condition whose conjuncts may match options, and the place behind it."""
+    def guard(self, place: Place, depth: int = 1, once: bool = False) -> tuple[str, Place] | None:
+        """Return a condition whose conjuncts may match options, and the place behind it.
+
+        `once`: it is in no loop, so it may take the `max` of a set.
+        """
         texts: list[str] = []
+        numbers = [x for x in self.sources(place) if self.nested and x[1].parts == (INT,)]
+        if numbers and once and self.chance(0.3):
+            text, type_ = self.random.choice(numbers)
+            texts.append(f"{text} != {self.constant(type_)} and max({text}) > 0")
         for _ in range(self.random.choice((1, 1, 2))):
             matched = self.matching(place) if self.chance(0.5) else None
             if matched is not None:
@@ -351,6 +359,7 @@ class Generator(Data):
         kinds = ["broadcast"]
         if self.short:
             nodes += [t for t, type_ in place.readable if type_ == set_of(target.type)]
+            nodes += [t for t, type_ in place.readable if type_ == list_of(target.type)]
         if nodes:
             kinds += ["send", "send"]
         if sender == to:
@@ -412,7 +421,7 @@ class Generator(Data):
             head += f" from {sender}: {sender_role}"
             place = place.plus((sender, Type("role", sender_role)))
         if event not in ("start", "recover") and (guarded or self.chance(0.5)):
-            condition, place = self.guard(place) or ("self = self", place)
+            condition, place = self.guard(place, once=True) or ("self = self", place)
             head += f" when {condition}"
         lines = self.block(role, place, sender_role, 2, True, indent + "    ")
         return [head + ":", *lines]
