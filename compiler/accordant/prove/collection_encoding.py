@@ -74,7 +74,7 @@ class _Encoded:
     hypothesis: Hypothesis
     about: Symbol | None
     reads: frozenset[str]
-    costly: bool
+    only: tuple[Strength, ...]
 
 
 class Collections:
@@ -84,6 +84,7 @@ class Collections:
         self, sorts: Iterable[DeclaredSort], members: Mapping[Sort, tuple[Element, ...]]
     ) -> None:
         self._sorts = {d.sort: d for d in sorts if isinstance(d, ListSort | MapSort)}
+        self.has_lists = any(isinstance(of, ListSort) for of in self._sorts.values())
         self._members = members
         self._operators: dict[Symbol, str] = {}
         self._joins: dict[Symbol, Join] = {}
@@ -95,15 +96,6 @@ class Collections:
 
     def __bool__(self) -> bool:
         return bool(self._sorts)
-
-    def strengths(self, formulas: Iterable[Term]) -> tuple[Strength, ...]:
-        """Return what to try for a task, in order, before `EXTENSIONAL`."""
-        if not any(isinstance(of, ListSort) for of in self._sorts.values()):
-            return (Strength.ELEMENTS,)
-        used = self._reads(s for formula in formulas for s in symbols_of(self.formula(formula)))
-        if any(operator == "at" for operator, _ in used):
-            return (Strength.ELEMENTS, Strength.ORDER)
-        return (Strength.ORDER, Strength.ELEMENTS)
 
     def question(
         self, formulas: Sequence[Term], hypotheses: Sequence[Hypothesis], strength: Strength
@@ -148,7 +140,7 @@ class Collections:
                 if law.hypothesis.digest not in found
                 and (law.about is None or law.about in symbols)
                 and (law.reads <= allowed)
-                and (not law.costly or strength == Strength.EXTENSIONAL)
+                and strength in law.only
             ]
             if not new:
                 return list(found.values())
@@ -174,12 +166,13 @@ class Collections:
             about = self._symbol(law.about)
             trigger = _in_graph(about, law.about.arguments, result(sort))
         open_ = implication(trigger, law.formula)
-        formula = self.formula(forall(sorted(free_variables(open_), key=str), open_))
+        closed = forall(sorted(free_variables(open_), key=str), open_)
+        formula = self._formula(closed, sort if join is None else None)
         symbols = symbols_of(formula)
         encoded = Hypothesis("law", formula, digest((formula,), self._members), symbols)
         self.law_digests.add(encoded.digest)
         reads = frozenset(operator for operator, of in self._reads(symbols) if of == sort)
-        return _Encoded(encoded, about, reads, law.costly)
+        return _Encoded(encoded, about, reads, law.only)
 
     def _pairs(self, formulas: Sequence[Term]) -> Iterator[Term]:
         """Yield that the ground lists and maps of a task are compared, constructed ones first."""
@@ -198,13 +191,16 @@ class Collections:
         formula = self.formula(hypothesis.formula)
         return replace(hypothesis, formula=formula, symbols=symbols_of(formula))
 
-    def _formula(self, formula: Term) -> Term:
-        """Return a formula without operations, in negation normal form."""
+    def _formula(self, formula: Term, assumed: Sort | None = None) -> Term:
+        """Return a formula without operations, in negation normal form.
+
+        Values of the sort `assumed` are not compared: a law denies its premises only in form.
+        """
         if not any(part.sort in self._sorts for part in subterms(formula)):
             return formula
         rewritten = Rewriter(self._sorts)(rename(formula, numbered("bound "), {}))
         plain = normal_form(self._term(rewritten), self._members)
-        marked, rows = self._marked(plain)
+        marked, rows = self._marked(plain, assumed)
         return rename(conjunction((*rows, marked)), numbered("a"), {})
 
     def _symbol(self, term: Operation) -> Symbol:
@@ -249,19 +245,19 @@ class Collections:
 
     # --- rows of the graphs -----------------------------------------------------------------
 
-    def _marked(self, formula: Term) -> tuple[Term, list[Term]]:
+    def _marked(self, formula: Term, assumed: Sort | None) -> tuple[Term, list[Term]]:
         """Return a formula, and rows that have to be stated beside it or further out.
 
         A row moves outwards until a quantifier binds one of its variables. There it stays behind
         the guards, the disjuncts that need no such row, so that it has few instances.
         """
         if isinstance(formula, And | Or):
-            parts = [self._marked(operand) for operand in formula.operands]
+            parts = [self._marked(operand, assumed) for operand in formula.operands]
             rows = [row for _, some in parts for row in some]
             join = conjunction if isinstance(formula, And) else disjunction
             return join(done for done, _ in parts), rows
         if not isinstance(formula, Quantified):
-            return conjunction((formula, self._denied(formula))), [*_rows(formula)]
+            return conjunction((formula, self._denied(formula, assumed))), [*_rows(formula)]
         bound = frozenset(formula.variables)
 
         def place(part: Term) -> Term:
@@ -269,7 +265,7 @@ class Collections:
                 return rebuild(part, place)
             guards, rest, own = list[Term](), list[Term](), list[Term]()
             for operand in part.operands if isinstance(part, Or) else (part,):
-                done, rows = self._marked(operand)
+                done, rows = self._marked(operand, assumed)
                 inner = [row for row in rows if not bound.isdisjoint(free_variables(row))]
                 outer.extend(row for row in rows if row not in inner)
                 (rest if inner else guards).append(done)
@@ -279,8 +275,10 @@ class Collections:
         outer: list[Term] = []
         return quantified(formula.kind, formula.variables, place(formula.body)), outer
 
-    def _denied(self, literal: Term) -> Term:
+    def _denied(self, literal: Term, assumed: Sort | None) -> Term:
         match literal:
+            case Not(operand=atom) if any(part.sort == assumed for part in children(atom)):
+                return TRUE
             case Not(operand=Equal(left=left, right=right)) if left.sort in self._sorts:
                 return compared(left, right)
             case Not(operand=Apply() as atom) if self._operators.get(atom.symbol) == "prefix":

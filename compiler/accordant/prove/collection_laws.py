@@ -24,7 +24,6 @@ from accordant.model.term import (
     TRUE,
     ZERO,
     Apply,
-    Equal,
     Ite,
     Join,
     Operation,
@@ -58,18 +57,21 @@ class Strength(IntEnum):
     """All of these, positions in both directions, and extensionality for all pairs."""
 
 
+_ORDER, _LAST = (Strength.ORDER,), (Strength.EXTENSIONAL,)
+
+
 @dataclass(frozen=True, slots=True)
 class Law:
     """`formula` holds for all values of its variables, if `result(sort)` is the value of `about`.
 
-    It is only instantiated where `trigger` holds, which is an atom that is always true. `costly`
-    laws make many terms.
+    It is only instantiated where `trigger` holds, which is an atom that is always true. A law that
+    follows from others is used `only` at some strengths.
     """
 
     formula: Term
     about: Operation | Join | None = None
     trigger: Term = TRUE
-    costly: bool = False
+    only: tuple[Strength, ...] = tuple(Strength)
 
 
 def result(sort: Sort) -> Var:
@@ -138,12 +140,12 @@ def _lengths_and_order(of: ListSort) -> Iterator[Law]:
     yield Law(_given(at_most(na, ZERO), equal(a, s)), nothing)
     yield Law(_given(at_most(na, ZERO), at_most(nb, ZERO), equal(a, b)), trigger=compared(a, b))
     # A prefix of a list is its first n elements, so it is determined by its length.
-    yield Law(_given(Equal(a, b), prefix(a, b)))
-    yield Law(_given(at_most(na, ZERO), prefix(a, b)))
+    plain = disjunction((equal(a, b), at_most(na, ZERO)))
+    yield Law(_given(plain, prefix(a, b)), trigger=compared(a, b, "prefix"))
     yield Law(_given(prefix(a, b), at_most(na, nb)))
     yield Law(_given(prefix(a, b), at_most(nb, na), equal(a, b)))
-    yield Law(_given(prefix(a, b), prefix(b, c), prefix(a, c)))
-    yield Law(_given(prefix(a, c), prefix(b, c), at_most(na, nb), prefix(a, b)))
+    yield Law(_given(prefix(a, b), prefix(b, c), prefix(a, c)), only=_ORDER)
+    yield Law(_given(prefix(a, c), prefix(b, c), at_most(na, nb), prefix(a, b)), only=_ORDER)
     # Lengths add up, and `a + b` starts with `a`.
     yield Law(equal(ns, ONE), one)
     yield Law(equal(ns, arithmetic("+", na, nb)), both)
@@ -152,7 +154,7 @@ def _lengths_and_order(of: ListSort) -> Iterator[Law]:
     yield Law(_given(equal(nb, ONE), equal(ns, arithmetic("+", na, ONE))), both)
     yield Law(prefix(a, s), both)
     # A proper prefix of `a + [x]` is no longer than `a`.
-    yield Law(_given(equal(nb, ONE), prefix(c, s), disjunction((prefix(c, a), equal(c, s)))), both)
+    yield Law(_given(equal(nb, ONE), prefix(c, s), disjunction((prefix(c, a), equal(c, s)))), both, only=_ORDER)
     # A slice has the positions k of `a` with i <= k < j.
     whole_start, start = at_most(_I, ZERO), at_most(ZERO, _I)
     void = disjunction((at_most(_J, ZERO), at_most(_J, _I), at_most(na, _I)))
@@ -179,7 +181,7 @@ def _elements(of: ListSort) -> Iterator[Law]:
     yield Law(_given(prefix(a, b), agree))
     yield Law(_given(at_most(na, nb), agree, prefix(a, b)), trigger=compared(a, b, "prefix"))
     yield Law(_given(equal(na, nb), agree, equal(a, b)), trigger=compared(a, b))
-    yield Law(_given(equal(na, nb), compared(a, b)), costly=True)
+    yield Law(_given(equal(na, nb), compared(a, b)), only=_LAST)
     yield Law(all_equal(_element(of, s, ZERO), one.arguments), one)
     # Position k of `a + b` is position k of `a`, or else position k - len(a) of `b`.
     later = conjunction((at_most(na, _K), less(_K, ns)))
@@ -187,12 +189,12 @@ def _elements(of: ListSort) -> Iterator[Law]:
     yield Law(_given(later, less(ONE, nb), same(s, _K, b, arithmetic("-", _K, na))), both)
     yield Law(_given(later, at_most(nb, ONE), equal(_K, na)), both)
     yield Law(_given(equal(nb, ONE), same(s, na, b, ZERO)), both)
-    yield Law(_given(_inside(_K, b), same(s, arithmetic("+", _K, na), b, _K)), both, costly=True)
+    yield Law(_given(_inside(_K, b), same(s, arithmetic("+", _K, na), b, _K)), both, only=_LAST)
     # Position k of a slice is position max(i, 0) + k of `a`.
     shifted, back = less(ZERO, _I), arithmetic("-", _K, _I)
     yield Law(_given(negation(shifted), _inside(_K, s), same(s, _K, a, _K)), part)
     yield Law(_given(shifted, _inside(_K, s), same(s, _K, a, arithmetic("+", _K, _I))), part)
-    yield Law(_given(shifted, _inside(back, s), same(s, back, a, _K)), part, costly=True)
+    yield Law(_given(shifted, _inside(back, s), same(s, back, a, _K)), part, only=_LAST)
 
 
 def _membership(of: ListSort) -> Iterator[Law]:

@@ -99,6 +99,7 @@ _GLANCE = 100_000  # of a glance at what is easy
 _MATCHING = 500_000  # of an attempt that only matches
 _INSTANCES = 120  # at most so many instances of totality in one attempt
 _ITERATIONS = 4  # of Z3's model-based instantiation with lists or maps, per `_GLANCE` of budget
+_WITNESS = 6  # with lists or maps: the weight of an instance that has a witness; Z3 stops at 20
 _OWN = 5_000  # formulas of tasks that are kept translated
 
 
@@ -184,8 +185,9 @@ class Prover:
             for s in theory.symbols
             if not s.mutable and len(s.arguments) == 1 and s.result in roles
         )
-        self._matching = Matching(Translator(theory.members), theory.members, self._orders)
         self._collections = Collections(theory.sorts, theory.members)
+        weight = _WITNESS if self._collections else 1
+        self._matching = Matching(Translator(theory.members), theory.members, self._orders, weight)
         self._summing = frozenset(h.digest for h in hypotheses if self._has_sums([h.formula]))
         self._integers = (
             bool(self._collections)
@@ -220,12 +222,12 @@ class Prover:
         reason, total = "the solver gave up", False  # total: all functions are so in that state
         if len(self._own) > _OWN:
             self._own.clear()
-        integers = self._has_integers(task)
-        attempts = (self._attempts_with_integers if integers else self._attempts)(
-            task, effort, near
-        )
         if self._collections:
-            attempts = iter(dict.fromkeys(self._with_laws(task, attempts)))
+            attempts = iter(dict.fromkeys(self._attempts_with_collections(task, effort, near)))
+        elif self._has_integers(task):
+            attempts = self._attempts_with_integers(task, effort, near)
+        else:
+            attempts = self._attempts(task, effort, near)
         too_few = 0  # the depth of lemmas about sums with which the solver has found a state
         for attempt in attempts:
             left = deadline - time.monotonic()
@@ -267,18 +269,44 @@ class Prover:
         encode = self._collections.formula
         return any(has_sums(f) or (self._collections and has_sums(encode(f))) for f in formulas)
 
-    def _with_laws(self, task: Task, attempts: Iterable[_Attempt]) -> Iterator[_Attempt]:
-        """Yield each attempt with the laws about lists that may carry it, the weakest first."""
-        strengths = self._collections.strengths(task.formulas)
+    def _attempts_with_collections(
+        self, task: Task, effort: Effort, near: Iterable[frozenset[str]]
+    ) -> Iterator[_Attempt]:
+        """Yield the attempts for lists; for maps alone those for integers, which need few laws."""
+        attempts = self._attempts_with_integers(task, effort, near)
+        if not self._collections.has_lists:
+            for attempt in attempts:
+                yield attempt
+                if attempt.further or (attempt.form and attempt.totality and effort == "glance"):
+                    yield replace(attempt, laws=Strength.EXTENSIONAL)
+            return
+        self._lemmas.clear()
+        everything = self._hypotheses(task)
+        universal = tuple(
+            h for h in everything if h.name == task.obligation.name or not self._alternations[h.digest]
+        )
+        close = self._near(task, universal)
+        forward = _Attempt(everything, False, True, _MATCHING, self._seed, "forward")
+        both = replace(forward, form="both ways")
+        chase = _Attempt(everything, False, True, WORK // 5, self._seed, horizon=HORIZON)
+        if not effort.startswith("on to"):
+            for core in near:
+                cached = replace(both, hypotheses=tuple(h for h in everything if h.digest in core))
+                yield from (replace(cached, laws=strength) for strength in Strength)
+            yield replace(forward, hypotheses=close, totality=False, budget=_GLANCE)
+            for hypotheses in (universal, everything):
+                yield replace(forward, hypotheses=hypotheses)
+                yield replace(forward, hypotheses=hypotheses, laws=Strength.ORDER)
+            yield replace(both, hypotheses=universal)
+            yield replace(both, hypotheses=close, laws=Strength.EXTENSIONAL)
+            yield from (replace(chase, laws=Strength.ORDER), both, chase)
         for attempt in attempts:
-            if attempt.form is None and not attempt.horizon and Strength.ORDER in strengths:
-                # Left to itself, Z3 runs away with the laws about positions, past its limits.
-                yield replace(attempt, laws=Strength.ORDER)
-                if attempt.budget > _GLANCE:
-                    yield replace(attempt, form="both ways", whole=False)
+            if effort == "glance" and (attempt.sums or 0) <= Depth.STEP:
                 continue
-            yield from (replace(attempt, laws=strength) for strength in strengths)
-            if attempt.form == "both ways" and attempt.totality:
+            # Left to itself, Z3 runs away with the laws about positions, past its limits.
+            matching = attempt if attempt.form or attempt.horizon else replace(attempt, form="forward")
+            yield from (matching, replace(attempt, laws=Strength.ORDER))
+            if attempt.further:
                 yield replace(attempt, laws=Strength.EXTENSIONAL)
 
     def _try(

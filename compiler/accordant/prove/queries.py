@@ -76,5 +76,4 @@ class Queries(Prover):
         self._lemmas.clear()
         yield self._next
 
-    def _with_laws(self, task: Task, attempts: Iterable[_Attempt]) -> Iterator[_Attempt]:
-        yield from attempts
+    _attempts_with_collections = _attempts_with_integers

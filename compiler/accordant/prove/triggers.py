@@ -90,8 +90,13 @@ class Matching:
         translator: Translator,
         members: Mapping[Sort, Sequence[Element]],
         orders: frozenset[Symbol],
+        weight: int = 1,
     ) -> None:
-        """`orders`: the relations `<`. Deciding them is the business of their axioms."""
+        """`orders`: the relations `<`. Deciding them is the business of their axioms.
+
+        `weight`: for how many generations of terms an instance counts that has a new witness.
+        """
+        self._weight = weight
         self.translator = translator
         self._members = members
         self._orders = orders
@@ -191,9 +196,15 @@ class Matching:
         return z3.ForAll(
             [self.translator.variable(v) for v in variables],
             self.translator.term(body),
+            weight=1 if self._weight == 1 or not self._is_witnessing(clause) else self._weight,
             patterns=[z3.MultiPattern(*atoms) for atoms in terms],
             qid=self.translator.label,
         )
+
+    def _is_witnessing(self, clause: _Clause) -> bool:
+        """Whether a clause has a witness other than a position in a list."""
+        symbols = frozenset[Symbol]().union(*map(symbols_of, clause.literals))
+        return any(symbol.result != INT for symbol in symbols & self._witnesses)
 
     def _covers(
         self, clause: _Clause, variables: Sequence[Var], forward: bool
