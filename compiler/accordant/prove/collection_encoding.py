@@ -23,10 +23,11 @@ from itertools import combinations, islice
 from typing import Final
 
 from accordant.model.forms import numbered, quantified, rebuild, rename
+from accordant.model.operations import empty, length
 from accordant.model.sorts import DeclaredSort, ListSort, MapSort
 from accordant.model.term import (
     BOOL,
-    TRUE,
+    ZERO,
     And,
     Apply,
     Element,
@@ -55,7 +56,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.collection_laws import Law, Strength, compared, join_laws, laws_of, result
-from accordant.prove.collection_rewriting import Rewriter
+from accordant.prove.collection_rewriting import Rewriter, less
 from accordant.prove.obligations import Hypothesis, digest, has_sums, normal_form
 
 _BUILDING: Final = ("empty", "unit", "entry", "+", "slice")
@@ -74,7 +75,7 @@ class _Encoded:
     hypothesis: Hypothesis
     about: Symbol | None
     reads: frozenset[str]
-    only: tuple[Strength, ...]
+    law: Law
 
 
 class Collections:
@@ -98,7 +99,11 @@ class Collections:
         return bool(self._sorts)
 
     def question(
-        self, formulas: Sequence[Term], hypotheses: Sequence[Hypothesis], strength: Strength
+        self,
+        formulas: Sequence[Term],
+        hypotheses: Sequence[Hypothesis],
+        strength: Strength,
+        matching: bool,
     ) -> tuple[tuple[Term, ...], tuple[Hypothesis, ...]]:
         """Return a task's formulas and hypotheses, whose digests stay, and the laws after them."""
         own = [*dict.fromkeys(p for formula in formulas for p in conjuncts(self.formula(formula)))]
@@ -106,7 +111,7 @@ class Collections:
         if strength == Strength.EXTENSIONAL:
             own += islice(self._pairs(own), _PAIRS)
         symbols = set[Symbol]().union(*map(symbols_of, own), *(h.symbols for h in given))
-        return tuple(own), (*given, *self._chosen(symbols, strength))
+        return tuple(own), (*given, *self._chosen(symbols, strength, matching))
 
     # --- which laws -------------------------------------------------------------------------
 
@@ -118,7 +123,7 @@ class Collections:
             and isinstance(self._sorts[symbol.arguments[0]], ListSort)
         }
 
-    def _chosen(self, symbols: set[Symbol], strength: Strength) -> list[Hypothesis]:
+    def _chosen(self, symbols: set[Symbol], strength: Strength, matching: bool) -> list[Hypothesis]:
         """Return the laws about some symbols, and about those that these laws bring along."""
         bodies = (self._term(self._joins[s].body) for s in symbols & self._joins.keys())
         allowed = {operator for operator, _ in self._reads(symbols.union(*map(symbols_of, bodies)))}
@@ -140,7 +145,8 @@ class Collections:
                 if law.hypothesis.digest not in found
                 and (law.about is None or law.about in symbols)
                 and (law.reads <= allowed)
-                and strength in law.only
+                and strength in law.law.only
+                and (matching or not law.law.matched)
             ]
             if not new:
                 return list(found.values())
@@ -172,7 +178,7 @@ class Collections:
         encoded = Hypothesis("law", formula, digest((formula,), self._members), symbols)
         self.law_digests.add(encoded.digest)
         reads = frozenset(operator for operator, of in self._reads(symbols) if of == sort)
-        return _Encoded(encoded, about, reads, law.only)
+        return _Encoded(encoded, about, reads, law)
 
     def _pairs(self, formulas: Sequence[Term]) -> Iterator[Term]:
         """Yield that the ground lists and maps of a task are compared, constructed ones first."""
@@ -245,19 +251,22 @@ class Collections:
 
     # --- rows of the graphs -----------------------------------------------------------------
 
-    def _marked(self, formula: Term, assumed: Sort | None) -> tuple[Term, list[Term]]:
+    def _marked(
+        self, formula: Term, assumed: Sort | None, general: bool = False
+    ) -> tuple[Term, list[Term]]:
         """Return a formula, and rows that have to be stated beside it or further out.
 
         A row moves outwards until a quantifier binds one of its variables. There it stays behind
-        the guards, the disjuncts that need no such row, so that it has few instances.
+        the guards, the disjuncts that need no such row, so that it has few instances. `general`: the
+        formula is under a `forall`, where a conjunct would double the clauses.
         """
         if isinstance(formula, And | Or):
-            parts = [self._marked(operand, assumed) for operand in formula.operands]
+            parts = [self._marked(operand, assumed, general) for operand in formula.operands]
             rows = [row for _, some in parts for row in some]
             join = conjunction if isinstance(formula, And) else disjunction
             return join(done for done, _ in parts), rows
         if not isinstance(formula, Quantified):
-            return conjunction((formula, self._denied(formula, assumed))), [*_rows(formula)]
+            return self._denied(formula, assumed, general), [*_rows(formula)]
         bound = frozenset(formula.variables)
 
         def place(part: Term) -> Term:
@@ -265,7 +274,7 @@ class Collections:
                 return rebuild(part, place)
             guards, rest, own = list[Term](), list[Term](), list[Term]()
             for operand in part.operands if isinstance(part, Or) else (part,):
-                done, rows = self._marked(operand, assumed)
+                done, rows = self._marked(operand, assumed, general or formula.kind == "forall")
                 inner = [row for row in rows if not bound.isdisjoint(free_variables(row))]
                 outer.extend(row for row in rows if row not in inner)
                 (rest if inner else guards).append(done)
@@ -275,16 +284,21 @@ class Collections:
         outer: list[Term] = []
         return quantified(formula.kind, formula.variables, place(formula.body)), outer
 
-    def _denied(self, literal: Term, assumed: Sort | None) -> Term:
+    def _denied(self, literal: Term, assumed: Sort | None, general: bool) -> Term:
+        """Return a literal, with what it takes to find a difference if it denies an agreement."""
         match literal:
             case Not(operand=atom) if any(part.sort == assumed for part in children(atom)):
-                return TRUE
+                pass
             case Not(operand=Equal(left=left, right=right)) if left.sort in self._sorts:
-                return compared(left, right)
-            case Not(operand=Apply() as atom) if self._operators.get(atom.symbol) == "prefix":
-                return compared(atom.arguments[0], atom.arguments[1], "prefix")
-            case _:
-                return TRUE
+                if isinstance(self._sorts[left.sort], ListSort):
+                    for one, other in ((left, right), (right, left)):
+                        if other == self._term(empty(left.sort)):
+                            return less(ZERO, self._term(length(one)))
+                return conjunction((literal, compared(left, right)))
+            case Not(operand=Apply(symbol=symbol, arguments=(left, right))) if not general:
+                if self._operators.get(symbol) == "prefix":
+                    return conjunction((literal, compared(left, right, "prefix")))
+        return literal
 
 
 def _parameters(sorts: Sequence[Sort]) -> tuple[Var, ...]:

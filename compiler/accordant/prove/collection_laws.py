@@ -72,6 +72,7 @@ class Law:
     about: Operation | Join | None = None
     trigger: Term = TRUE
     only: tuple[Strength, ...] = tuple(Strength)
+    matched: bool = False  # it is for E-matching alone, which tries it on existing terms only
 
 
 def result(sort: Sort) -> Var:
@@ -142,6 +143,7 @@ def _lengths_and_order(of: ListSort) -> Iterator[Law]:
     # A prefix of a list is its first n elements, so it is determined by its length.
     plain = disjunction((equal(a, b), at_most(na, ZERO)))
     yield Law(_given(plain, prefix(a, b)), trigger=compared(a, b, "prefix"))
+    yield Law(disjunction((prefix(a, b), compared(a, b, "prefix"))), matched=True)
     yield Law(_given(prefix(a, b), at_most(na, nb)))
     yield Law(_given(prefix(a, b), at_most(nb, na), equal(a, b)))
     yield Law(_given(prefix(a, b), prefix(b, c), prefix(a, c)), only=_ORDER)
@@ -154,7 +156,11 @@ def _lengths_and_order(of: ListSort) -> Iterator[Law]:
     yield Law(_given(equal(nb, ONE), equal(ns, arithmetic("+", na, ONE))), both)
     yield Law(prefix(a, s), both)
     # A proper prefix of `a + [x]` is no longer than `a`.
-    yield Law(_given(equal(nb, ONE), prefix(c, s), disjunction((prefix(c, a), equal(c, s)))), both, only=_ORDER)
+    yield Law(
+        _given(equal(nb, ONE), prefix(c, s), disjunction((prefix(c, a), equal(c, s)))),
+        both,
+        only=_ORDER,
+    )
     # A slice has the positions k of `a` with i <= k < j.
     whole_start, start = at_most(_I, ZERO), at_most(ZERO, _I)
     void = disjunction((at_most(_J, ZERO), at_most(_J, _I), at_most(na, _I)))

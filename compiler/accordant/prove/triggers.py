@@ -229,9 +229,18 @@ class Matching:
             for value in (*self._observed(literal), *_integer_values(literal))
             if (found := free_variables(value) & wanted)
         }
-        if not forward or not wanted <= frozenset().union(*assumed.values()):
-            starts = values if forward else starts | values
+        missing = wanted.difference(*assumed.values())
+        if forward and missing:
+            starts = {a: found for a, found in starts.items() if a.symbol.kind == "observer"}
+            observed = {value for literal in clause.literals for value in self._observed(literal)}
+            starts = {
+                start: found
+                for start, found in (starts | values).items()
+                if found & missing or (start in values and start not in observed)
+            }
             forward = False
+        elif not forward:
+            starts |= values
         assumed |= values
         for start in (None, *(() if forward else starts)):
             chosen: list[Term] = []
