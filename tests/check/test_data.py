@@ -214,6 +214,11 @@ def test_an_infinite_set_is_no_part_of_a_value() -> None:
     assert "may be infinite" in error.message
 
 
+def test_a_match_on_a_type_with_an_error_reports_nothing_more() -> None:
+    text = spec("match op:\n    case some x: pass").replace("Get(key: Key)", "Get(key: Missing)")
+    assert [error.code.value for error in checking(text)[1]] == ["E104"]
+
+
 def test_the_new_words_are_still_names() -> None:
     found = accepted(
         """protocol P

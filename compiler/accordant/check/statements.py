@@ -145,7 +145,8 @@ class Statements:
                 self.code.matched(subject, case.pattern)
         if len(diagnostics.items) > mark:
             return None
-        exhaustive.check_cases(node, subject.type, diagnostics)
+        if not broken(subject.type):  # or else the patterns were not compared with it
+            exhaustive.check_cases(node, subject.type, diagnostics)
         if not any(isinstance(part, tree.AskExpression) for part in nodes(node.subject)):
             return self._if(exhaustive.as_if(node))
         help_ = f"first write `let answer = {node.subject.span.text}`, then `match answer:`"
