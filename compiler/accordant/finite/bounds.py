@@ -7,7 +7,7 @@ very far apart.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Container, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
@@ -121,8 +121,16 @@ def prefixed(variable: Var, formulas: Sequence[Term], known: Set[Var]) -> Term |
     return None
 
 
+def is_determined(variable: Var, formula: Term) -> bool:
+    """Whether rows, equations or lists give all values of a variable that satisfy a formula."""
+    literals, choices = _flattened((formula,))
+    others = free_variables(formula) - {variable}
+    listed = _Search(variable, others, ()).is_listed(variable, literals, choices, frozenset())
+    return listed or prefixed(variable, literals, others) is not None
+
+
 class _Search:
-    def __init__(self, variable: Var, known: Set[Var], computed: Set[Sort]) -> None:
+    def __init__(self, variable: Var, known: Set[Var], computed: Container[Sort]) -> None:
         self._variable, self._known, self._computed = variable, known, computed
 
     def spans(
@@ -150,7 +158,7 @@ class _Search:
         variable = self._variable
         lows = list(self._ends(variable, literals, False, frozenset()))
         highs = list(self._ends(variable, literals, True, frozenset())) if lows else []
-        if self._is_listed(variable, literals, choices, frozenset()):
+        if self.is_listed(variable, literals, choices, frozenset()):
             return None
         conditions = tuple(
             literal
@@ -181,7 +189,7 @@ class _Search:
                 for end in self._ends(other, literals, upper, seen):
                     yield arithmetic("+", end, offset)
 
-    def _is_listed(
+    def is_listed(
         self, variable: Var, literals: list[Term], choices: list[_Cases], seen: frozenset[Var]
     ) -> bool:
         """Whether the variable's sources certainly have all its values."""
@@ -189,7 +197,7 @@ class _Search:
 
         def settled(term: Term) -> bool:
             return all(
-                v not in seen and self._is_listed(v, literals, [], seen)
+                v not in seen and self.is_listed(v, literals, [], seen)
                 for v in free_variables(term) - self._known
                 if v.sort in self._computed
             )
@@ -206,7 +214,7 @@ class _Search:
                         return True
         return any(
             all(
-                _conflict(more, literals) or self._is_listed(variable, more, further, seen)
+                _conflict(more, literals) or self.is_listed(variable, more, further, seen)
                 for more, further in (_flattened((case,)) for case in cases)
             )
             for cases in choices

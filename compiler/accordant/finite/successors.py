@@ -13,6 +13,7 @@ from functools import lru_cache
 from math import prod
 from typing import Final
 
+from accordant.finite.bounds import is_determined
 from accordant.finite.compiled import Compiled, compile_formula, known_sizes
 from accordant.finite.counted import Met
 from accordant.finite.effects import Occurrences
@@ -20,7 +21,7 @@ from accordant.finite.evaluate import carrier, evaluate, table_rows
 from accordant.finite.growth import extended, grown_rows
 from accordant.finite.indexes import Indexes
 from accordant.finite.initial import Initial
-from accordant.finite.integers import Sources, canonical, inputs, sources
+from accordant.finite.integers import canonical, inputs
 from accordant.finite.ranges import collection_sorts, each_row, size_of
 from accordant.finite.rigid import rigid_structure, sized_carriers
 from accordant.finite.stepping import Change, Guard, Updates
@@ -152,7 +153,7 @@ class Machine:
             said = {v for content in action.contents for v in content.variables}
             said.update(*map(free_variables, action.unfolded(action.guard, *options)))
             for v in inputs(action, collection_sorts(self.model)):
-                if sources(v, action.unfolded(action.guard)) == Sources((), ()):
+                if not is_determined(v, action.guard):
                     said.discard(v)
             free = self._free[action.name] = tuple(p for p in action.parameters if p not in said)
         values = {p: carrier(structure, p.sort) for p in free if p not in known} if free else {}
