@@ -175,7 +175,7 @@ class Collections:
         closed = forall(sorted(free_variables(open_), key=str), open_)
         formula = self._formula(closed, sort if join is None else None)
         symbols = symbols_of(formula)
-        encoded = Hypothesis("law", formula, digest((formula,), self._members), symbols)
+        encoded = Hypothesis("law", formula, f"law {digest((formula,), self._members)}", symbols)
         self.law_digests.add(encoded.digest)
         reads = frozenset(operator for operator, of in self._reads(symbols) if of == sort)
         return _Encoded(encoded, about, reads, law)
@@ -257,8 +257,8 @@ class Collections:
         """Return a formula, and rows that have to be stated beside it or further out.
 
         A row moves outwards until a quantifier binds one of its variables. There it stays behind
-        the guards, the disjuncts that need no such row, so that it has few instances. `general`: the
-        formula is under a `forall`, where a conjunct would double the clauses.
+        the guards, the disjuncts that need no such row, so that it has few instances.
+        `general`: the formula is under a `forall`, where a conjunct would double the clauses.
         """
         if isinstance(formula, And | Or):
             parts = [self._marked(operand, assumed, general) for operand in formula.operands]

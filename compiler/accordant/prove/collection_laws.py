@@ -185,7 +185,10 @@ def _elements(of: ListSort) -> Iterator[Law]:
     # The definitions of prefix and of equality.
     agree = forall((_K,), _given(_inside(_K, a), same(a, _K, b, _K)))
     yield Law(_given(prefix(a, b), agree))
-    yield Law(_given(at_most(na, nb), agree, prefix(a, b)), trigger=compared(a, b, "prefix"))
+    # If `a` is longer, the first position that `b` lacks is one at which they differ.
+    found = conjunction((less(_K, nb), same(a, _K, b, _K)))
+    differs = conjunction((_inside(_K, a), negation(found), _given(less(nb, na), equal(_K, nb))))
+    yield Law(disjunction((prefix(a, b), exists((_K,), differs))), trigger=compared(a, b, "prefix"))
     yield Law(_given(equal(na, nb), agree, equal(a, b)), trigger=compared(a, b))
     yield Law(_given(equal(na, nb), compared(a, b)), only=_LAST)
     yield Law(all_equal(_element(of, s, ZERO), one.arguments), one)

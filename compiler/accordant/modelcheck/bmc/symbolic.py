@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial, reduce
 from itertools import combinations, product
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from accordant.deadline import Deadline
 from accordant.finite.bounds import contributes
@@ -51,47 +51,28 @@ from accordant.modelcheck.bmc.expander import (
     PlaceRow,
     cases_of,
 )
-from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
-from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
+from accordant.modelcheck.bmc.smt import Node
 from accordant.modelcheck.bmc.symbolic_collections import Cell as Cell
-from accordant.modelcheck.bmc.symbolic_collections import SymbolicCollections
+from accordant.modelcheck.bmc.symbolic_collections import CellGrounder
 from accordant.modelcheck.bmc.symbolic_collections import plain as plain
 from accordant.modelcheck.bmc.symbolic_domains import Domains, changes
 from accordant.modelcheck.scope import Scope
 
-_Cell = TypeVar("_Cell")
 
-
-class _Computed(dict[PlaceRow, _Cell]):
-    """A table whose cells are computed when they are first read."""
-
-    def __init__(self, compute: Callable[[PlaceRow], _Cell]) -> None:
-        self._compute = compute
-
-    def __missing__(self, row: PlaceRow) -> _Cell:
-        cell = self[row] = self._compute(row)
-        return cell
-
-
-class SymbolicGrounder(Grounder):
+class SymbolicGrounder(CellGrounder):
     """One state. It begins with the rigid symbols; see `updated` and `arbitrary` for the others.
 
     A parameter of the spec that the scope leaves out is an unknown. `unknowns` are the free
     integers of the state. Grounding raises `OutOfTime` after `deadline()`.
     """
 
-    circuit: IntegerCircuit
-
     def __init__(self, model: Model, scope: Scope, deadline: Callable[[], Deadline]) -> None:
-        super().__init__(model, scope, IntegerCircuit())
-        self.keys: dict[Symbol, Callable[[int], Sequence[Node]]] = {}
+        super().__init__(model, scope, deadline)
         self.unknowns: list[Node] = []
-        self._deadline = deadline
         self._stored: dict[Symbol, dict[PlaceRow, Cell]] = {}  # free cells that involve integers
         self._defaults: dict[Symbol, dict[PlaceRow, Cell]] = {}  # of rigid keyed functions
         self._arbitrary = False
-        self.collections = SymbolicCollections(self)
         given = dict(scope.parameters)
         rigid = [s for s in model.symbols if not s.mutable and self.is_computed(s)]
         for symbol in rigid:
@@ -102,10 +83,6 @@ class SymbolicGrounder(Grounder):
                 self._add_free(symbol, partial(self._rigid_default, symbol))
         self.circuit.require(self.rigid_constraints)
         self.circuit.require([self.closed(axiom.formula)] for axiom in model.axioms)
-
-    def check_time(self) -> None:
-        """Raise `OutOfTime` after the deadline."""
-        self._deadline().check()
 
     # --- states -------------------------------------------------------------------------------
 
@@ -188,70 +165,6 @@ class SymbolicGrounder(Grounder):
         """Return the value of a symbol at a row."""
         return (self.relations if symbol.result == BOOL else self.functions)[symbol][row]
 
-    def set_table(self, symbol: Symbol, compute: Callable[[PlaceRow], Cell]) -> None:
-        """Give a symbol its meaning. Do so before compiling a formula with it."""
-        if symbol.result == BOOL:
-            self.relations[symbol] = _Computed(lambda row: plain(compute(row)))
-        else:
-            self.functions[symbol] = _Computed(compute)
-
-    def value(self, term: Term) -> Cell:
-        """Return the value of a term of any sort for the bound variables."""
-        return self.formula(term)() if term.sort == BOOL else self.expression(term)()
-
-    def blank(self, sort: Sort) -> Cell:
-        """Return false, 0, the empty value, or the first element."""
-        return FALSE_LITERAL if sort == BOOL else self.circuit.number(0) if sort == INT else 0
-
-    def constant(self, sort: Sort, value: Value) -> Cell:
-        """Return the cell of a concrete value."""
-        if sort == BOOL:
-            return TRUE_LITERAL if value else FALSE_LITERAL
-        if sort == INT:
-            assert isinstance(value, int)
-            return self.circuit.number(value)
-        if sort in self.computed:
-            return self.collections.constant(sort, value)
-        return self.carriers[sort].index(value)
-
-    def new_cell(self, sort: Sort) -> Cell:
-        """Return a free value of a sort."""
-        if sort == BOOL:
-            return self.circuit.variable()
-        if sort == INT:
-            return self.circuit.unknown()
-        if sort in self.computed:
-            return self.collections.new(sort)
-        if len(self.places(sort)) == 1:
-            return 0
-        choice = tuple((place, self.circuit.variable()) for place in self.places(sort))
-        self.circuit.require(self.one_value({(): choice}))
-        return choice
-
-    def choose(self, sort: Sort, condition: Literal, then: Cell, otherwise: Cell) -> Cell:
-        """Return `then` where `condition` is true, else `otherwise`."""
-        if sort == BOOL:
-            return self.circuit.choice(condition, plain(then), plain(otherwise))
-        if sort == INT:
-            return self.circuit.select(condition, plain(then), plain(otherwise))
-        if sort in self.computed:
-            return self.collections.choose(sort, condition, then, otherwise)
-        if then == otherwise or abs(condition) == TRUE_LITERAL:
-            return otherwise if condition == FALSE_LITERAL else then
-        return self._merge([(then, (condition,)), (otherwise, (-condition,))])
-
-    def same(self, sort: Sort, one: Cell, other: Cell) -> Literal:
-        """Return the literal that two values are equal."""
-        if sort == BOOL:
-            return self.circuit.equivalence(plain(one), plain(other))
-        if sort == INT:
-            return self.circuit.equal(plain(one), plain(other))
-        if sort in self.computed:
-            return self.collections.same(sort, one, other)
-        return self.circuit.disjunction(
-            [self.circuit.conjunction(why) for (a, b), why in cases_of((one, other)) if a == b]
-        )
-
     def free_cells(self, symbol: Symbol) -> Mapping[PlaceRow, Cell]:
         """Return the free cells of a rigid symbol, or of any symbol in an `arbitrary` state."""
         if symbol in self._stored:
@@ -310,19 +223,6 @@ class SymbolicGrounder(Grounder):
         return self._defaults[symbol][tuple(0 if sort == INT else place for sort, place in pairs)]
 
     # --- back to structures -------------------------------------------------------------------
-
-    def element(self, sort: Sort, cell: Cell) -> Value:
-        """Return the value of a free cell in the circuit's last solution."""
-        assignment = self.circuit.assignment
-        if sort == BOOL:
-            return cell in assignment.true
-        if sort == INT:
-            return assignment[plain(cell)]
-        if sort in self.computed:
-            return self.collections.element(sort, cell)
-        if not isinstance(cell, int):
-            cell = next(place for place, literal in cell if literal in assignment.true)
-        return self.carriers[sort][cell]
 
     def solution(self) -> Structure:
         """Return the circuit's last solution: this state if it is arbitrary, else the initial."""

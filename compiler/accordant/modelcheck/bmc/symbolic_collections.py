@@ -1,4 +1,4 @@
-"""Lists and maps in a circuit, for `symbolic`.
+"""Values of every sort in a circuit, lists and maps among them, for `symbolic`.
 
 A list is a node for its length and a row of cells for each position that it can have. A map is
 entries with a literal each; of those that are present, no two have equal keys. Either is known by
@@ -9,10 +9,11 @@ Operations are exact. Only the lists that are free or stored have a greatest len
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, combinations, product
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
+from accordant.deadline import Deadline
 from accordant.finite.ranges import collection_sorts, column_sorts
 from accordant.finite.structure import Row, Value
 from accordant.model.layout import Flat, leaves
@@ -32,12 +33,11 @@ from accordant.model.term import (
     Term,
     subterms,
 )
-from accordant.modelcheck.bmc.expander import Choice, Place, cases_of
+from accordant.modelcheck.bmc.expander import Choice, Place, PlaceRow, cases_of
+from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
-from accordant.modelcheck.bmc.smt import Node
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
+from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
+from accordant.modelcheck.scope import Scope
 
 Cell: TypeAlias = "Place | Choice"
 """By its sort: the literal of a formula, the node of an integer, the number of a list or map, or a
@@ -97,10 +97,120 @@ def _written(term: Term) -> int:
     return sum(map(_written, term.arguments)) if term.operator == "+" else term.operator == "unit"
 
 
+_Cell = TypeVar("_Cell")
+
+
+class _Computed(dict[PlaceRow, _Cell]):
+    """A table whose cells are computed when they are first read."""
+
+    def __init__(self, compute: Callable[[PlaceRow], _Cell]) -> None:
+        self._compute = compute
+
+    def __missing__(self, row: PlaceRow) -> _Cell:
+        cell = self[row] = self._compute(row)
+        return cell
+
+
+class CellGrounder(Grounder):
+    """A grounder with cells of every sort. It raises `OutOfTime` after `deadline()`.
+
+    `keys`: for a symbol and a computed column, the values in the rows that are not the default.
+    """
+
+    circuit: IntegerCircuit
+
+    def __init__(self, model: Model, scope: Scope, deadline: Callable[[], Deadline]) -> None:
+        super().__init__(model, scope, IntegerCircuit())
+        self.keys: dict[Symbol, Callable[[int], Sequence[Node]]] = {}
+        self.collections = SymbolicCollections(self)
+        self._deadline = deadline
+
+    def check_time(self) -> None:
+        """Raise `OutOfTime` after the deadline."""
+        self._deadline().check()
+
+    def set_table(self, symbol: Symbol, compute: Callable[[PlaceRow], Cell]) -> None:
+        """Give a symbol its meaning. Do so before compiling a formula with it."""
+        if symbol.result == BOOL:
+            self.relations[symbol] = _Computed(lambda row: plain(compute(row)))
+        else:
+            self.functions[symbol] = _Computed(compute)
+
+    def value(self, term: Term) -> Cell:
+        """Return the value of a term of any sort for the bound variables."""
+        return self.formula(term)() if term.sort == BOOL else self.expression(term)()
+
+    def blank(self, sort: Sort) -> Cell:
+        """Return false, 0, the empty value, or the first element."""
+        return FALSE_LITERAL if sort == BOOL else self.circuit.number(0) if sort == INT else 0
+
+    def constant(self, sort: Sort, value: Value) -> Cell:
+        """Return the cell of a concrete value."""
+        if sort == BOOL:
+            return TRUE_LITERAL if value else FALSE_LITERAL
+        if sort == INT:
+            assert isinstance(value, int)
+            return self.circuit.number(value)
+        if sort in self.computed:
+            return self.collections.constant(sort, value)
+        return self.carriers[sort].index(value)
+
+    def new_cell(self, sort: Sort) -> Cell:
+        """Return a free value of a sort."""
+        if sort == BOOL:
+            return self.circuit.variable()
+        if sort == INT:
+            return self.circuit.unknown()
+        if sort in self.computed:
+            return self.collections.new(sort)
+        if len(self.places(sort)) == 1:
+            return 0
+        choice = tuple((place, self.circuit.variable()) for place in self.places(sort))
+        self.circuit.require(self.one_value({(): choice}))
+        return choice
+
+    def choose(self, sort: Sort, condition: Literal, then: Cell, otherwise: Cell) -> Cell:
+        """Return `then` where `condition` is true, else `otherwise`."""
+        if sort == BOOL:
+            return self.circuit.choice(condition, plain(then), plain(otherwise))
+        if sort == INT:
+            return self.circuit.select(condition, plain(then), plain(otherwise))
+        if sort in self.computed:
+            return self.collections.choose(sort, condition, then, otherwise)
+        if then == otherwise or abs(condition) == TRUE_LITERAL:
+            return otherwise if condition == FALSE_LITERAL else then
+        return self._merge([(then, (condition,)), (otherwise, (-condition,))])
+
+    def same(self, sort: Sort, one: Cell, other: Cell) -> Literal:
+        """Return the literal that two values are equal."""
+        if sort == BOOL:
+            return self.circuit.equivalence(plain(one), plain(other))
+        if sort == INT:
+            return self.circuit.equal(plain(one), plain(other))
+        if sort in self.computed:
+            return self.collections.same(sort, one, other)
+        return self.circuit.disjunction(
+            [self.circuit.conjunction(why) for (a, b), why in cases_of((one, other)) if a == b]
+        )
+
+    def element(self, sort: Sort, cell: Cell) -> Value:
+        """Return the value of a free cell in the circuit's last solution."""
+        assignment = self.circuit.assignment
+        if sort == BOOL:
+            return cell in assignment.true
+        if sort == INT:
+            return assignment[plain(cell)]
+        if sort in self.computed:
+            return self.collections.element(sort, cell)
+        if not isinstance(cell, int):
+            cell = next(place for place, literal in cell if literal in assignment.true)
+        return self.carriers[sort][cell]
+
+
 class SymbolicCollections:
     """The lists and maps of all states in one circuit. `lengths`: those of the free lists."""
 
-    def __init__(self, ground: SymbolicGrounder) -> None:
+    def __init__(self, ground: CellGrounder) -> None:
         self.sorts = collection_sorts(ground.model)
         self.longest = longest(ground.model) if self.sorts else 0
         self.lengths: dict[Node, Sort] = {}

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import product
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from accordant.deadline import OutOfTime
 from accordant.finite.bounds import Span, contributes, spans
@@ -35,10 +35,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.bmc.expander import Place
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL
-from accordant.modelcheck.bmc.symbolic_collections import plain
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
+from accordant.modelcheck.bmc.symbolic_collections import CellGrounder, plain
 
 WIDTH: Final = 8
 """Integers at most between two bounds whose distance is unknown, unless lists can be longer."""
@@ -69,7 +66,7 @@ class Domains:
 
     def __init__(
         self,
-        ground: SymbolicGrounder,
+        ground: CellGrounder,
         terms: Sequence[Term],
         guards: Sequence[Term],
         formals: Iterable[Var] = (),
