@@ -1,4 +1,4 @@
-"""Inference for lists, maps and unions: what it proves, and that what it prints can be read back."""
+"""Inference for lists, maps and unions: what it proves, and that its output can be read back."""
 
 from random import Random
 
@@ -25,7 +25,7 @@ from tests.compiling import ROOT
 from tests.infer.specimens import random_lemmas, smallest
 from tests.infer.test_integers import compiled, statuses
 
-SLOW = "acknowledged chain entries epochs operations pods queue snapshots".split()
+SLOW = ["acknowledged", "chain", "entries", "epochs", "operations", "pods", "queue", "snapshots"]
 PATHS = {
     path.stem: path
     for folder in ("lists", "unions")

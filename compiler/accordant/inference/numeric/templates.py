@@ -145,8 +145,9 @@ class Templates:
 
     def can_state(self, lemma: Lemma) -> bool:
         """Whether a lemma can be printed as an invariant that the checker accepts."""
-        formula = plainly(lemma).formula
-        return is_guarded(formula, self.supported, self.computed) and self.is_sayable(formula)
+        plain = plainly(lemma)
+        guarded = is_guarded(plain.formula, self.supported, self.computed)
+        return guarded and all(map(self.is_sayable, (*plain.given, *plain.then)))
 
     def _made(self, terms: Iterable[Term], origin: Origin) -> list[Template]:
         found = []
