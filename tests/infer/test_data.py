@@ -25,7 +25,18 @@ from tests.compiling import ROOT
 from tests.infer.specimens import random_lemmas, smallest
 from tests.infer.test_integers import compiled, statuses
 
-SLOW = ["acknowledged", "chain", "entries", "epochs", "operations", "pods", "queue", "snapshots"]
+SLOW = [
+    "acknowledged",
+    "chain",
+    "entries",
+    "epochs",
+    "operations",
+    "partitions",
+    "pods",
+    "queue",
+    "relay",
+    "snapshots",
+]
 PATHS = {
     path.stem: path
     for folder in ("lists", "unions")

@@ -49,12 +49,16 @@ def row_rank(row: Row) -> str:
 
 
 class Inner(NamedTuple):
-    """Further variables among `columns`, for the `rows` at which `guard` holds; see `inner`."""
+    """Further variables among `columns`, for the `rows` at which `guard` holds; see `inner`.
+
+    With `pair`, a statement must mention these and variables of the `outer` frame.
+    """
 
     outer: Frame
     guard: Term
     columns: tuple[Term, ...]
     rows: Callable[[Structure, Mapping[Var, Value]], Iterable[Row]]
+    pair: bool = False
 
 
 class Frame(NamedTuple):
@@ -76,8 +80,8 @@ class Frame(NamedTuple):
 
     @property
     def is_pair(self) -> bool:
-        """Whether it ranges over two rows of relations."""
-        return self.inner is not None and isinstance(self.inner.guard, Apply) and bool(self.source)
+        """Whether it ranges over two rows of relations, or elements of lists."""
+        return self.inner is not None and self.inner.pair
 
     def needs(self, used: Collection[Var]) -> bool:
         """Whether a statement about some variables belongs here, and not to a smaller frame."""

@@ -28,10 +28,17 @@ from accordant.model.term import (
     Var,
     at_most,
     conjunction,
+    conjuncts,
     equal,
     free_variables,
     negation,
 )
+
+_LATER = 8
+"""The most elements after one with which it is paired in the samples."""
+
+_PAIRED = 4
+"""The most cases of an element that are paired with something else."""
 
 
 def in_range(whole: Term, index: Term) -> Term:
@@ -84,6 +91,32 @@ def indexed(templates: Templates, sheet: Sheet) -> Iterator[Frame]:
                 yield _extended(sheet.frame, guard, (*columns, index), rows)._replace(further=True)
 
 
+def paired(templates: Templates, sheet: Sheet) -> Iterator[Frame]:
+    """Yield frames that pair an element with a later one of its list, or with a history's row."""
+    frame = sheet.frame
+    for whole in (column.term for column in sheet.wholes if isinstance(column.term, Apply)):
+        declaration = templates.collections[whole.sort]
+        if not isinstance(declaration, ListSort):
+            continue
+        sorts = {*leaves(declaration.element)} - {BOOL}
+        for columns in _cases(frame, declaration.element)[:_PAIRED]:
+            if frame.inner is None:
+                if frame.source and not sorts.isdisjoint(v.sort for v in frame.variables):
+                    rows = partial(_elements, whole)
+                    yield _extended(frame, contains(whole, columns), columns, rows, pair=True)
+            elif in_range(whole, first := frame.variables[-1]) == _range_of(frame.inner.guard):
+                index = Var(f"later {first.name}", INT)
+                guard = conjunction(
+                    (element_at(whole, index, columns), negation(at_most(index, first)))
+                )
+                rows = partial(_later, whole, first)
+                yield _extended(frame, guard, (*columns, index), rows, pair=True)
+
+
+def _range_of(guard: Term) -> Term:
+    return conjunction(conjuncts(guard)[:2])
+
+
 def joined(templates: Templates, frame: Frame, later: Iterable[Frame]) -> Iterator[Frame]:
     """Yield a guarded frame with any node that has a list, and with the row of a `later` frame."""
     if frame.source is None or frame.inner is not None:
@@ -96,7 +129,9 @@ def joined(templates: Templates, frame: Frame, later: Iterable[Frame]) -> Iterat
         if source and source.sort == BOOL and other.inner is None and not lists.isdisjoint(sorts):
             names = dict(zip(other.variables, _fresh(frame, sorts), strict=True))
             row = tuple(instantiate(argument, names) for argument in source.arguments)
-            yield _extended(frame, Apply(source.symbol, row), row, partial(_rows, source.symbol))
+            yield _extended(
+                frame, Apply(source.symbol, row), row, partial(_rows, source.symbol), pair=True
+            )
 
 
 def _own(sheet: Sheet) -> Iterator[Term]:
@@ -126,10 +161,15 @@ def _cases(frame: Frame, shape: Flat) -> list[tuple[Term, ...]]:
 
 
 def _extended(
-    frame: Frame, guard: Term, columns: Sequence[Term], rows: partial[Iterable[Row]]
+    frame: Frame,
+    guard: Term,
+    columns: Sequence[Term],
+    rows: partial[Iterable[Row]],
+    *,
+    pair: bool = False,
 ) -> Frame:
     more = (column for column in columns if isinstance(column, Var))
-    inner = Inner(frame, guard, tuple(columns), rows)
+    inner = Inner(frame, guard, tuple(columns), rows, pair)
     return Frame((*frame.variables, *more), frame.source, inner=inner)
 
 
@@ -142,6 +182,10 @@ def _elements(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Ite
 
 def _numbered(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
     return [(*row, index) for index, row in enumerate(_elements(whole, state, values))]
+
+
+def _later(whole: Term, first: Var, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
+    return [*_numbered(whole, state, values)][cast(int, values[first]) + 1 :][:_LATER]
 
 
 def _keys(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:

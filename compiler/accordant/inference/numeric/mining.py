@@ -10,7 +10,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from itertools import combinations, islice, permutations, product
+from itertools import chain, combinations, islice, permutations, product
 from typing import NamedTuple, TypeAlias
 
 from accordant.deadline import Deadline
@@ -24,7 +24,7 @@ from accordant.inference.numeric.frames import (
     variable,
     widened,
 )
-from accordant.inference.numeric.inner import contents, indexed, joined
+from accordant.inference.numeric.inner import contents, indexed, joined, paired
 from accordant.inference.numeric.linear import comparison, merged
 from accordant.inference.numeric.relations import Relations
 from accordant.inference.numeric.table import Form, form_of, negated
@@ -161,9 +161,11 @@ class Miner:
         """Add relations in larger frames, and those that hold under conditions."""
         templates = self._samples.templates
         sheets = [relations.sheet for relations in self._relations]
-        for sheet in self._sheets(f for one in sheets for f in indexed(templates, one)):
+        numbered = [*self._sheets(f for one in sheets for f in indexed(templates, one))]
+        pairs = (f for one in (*sheets, *numbered) for f in paired(templates, one))
+        for sheet in chain(numbered, self._sheets(pairs)):
             _FrameMiner(self, sheet).plain()
-            self._relate([sheet])
+        self._relate(numbered)
         known = [sheet.frame for sheet in sheets]
         larger = (f for i, one in enumerate(known) for f in joined(templates, one, known[i:]))
         self._relate(self._sheets(larger))

@@ -222,6 +222,8 @@ class Templates:
             yield from (Equal(x, Element(m, x.sort)) for m in self.model.enums.get(x.sort, ()))
             if declaration.atomic and x.sort not in self._singles:
                 yield Equal(x, y)
+            if self.collections and x.sort in self.model.orders:
+                yield Apply(self.model.orders[x.sort], (x, y))
 
     # --- sums ---------------------------------------------------------------------------------
 
