@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -26,7 +27,13 @@ def told(cluster: Driver, node: str) -> list[object]:
     return [one.output for one in cluster.outputs if one.node == node]
 
 
-def test_a_follower_catches_up_after_both_are_killed(accordant: Runner) -> None:
+def beside_its_spec(spec: Path, folder: Path) -> Path:
+    """Return a module whose runs are checked against the model."""
+    shutil.copy(spec, folder)
+    return Path(shutil.copy(module_path(spec), folder))
+
+
+def test_a_follower_catches_up_after_both_are_killed(accordant: Runner, tmp_path: Path) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
         commands = [f"c{number}" for number in range(130)]
@@ -47,10 +54,10 @@ def test_a_follower_catches_up_after_both_are_killed(accordant: Runner) -> None:
         await cluster.restart("p1")
         await caught_up(130)
 
-    accordant(module_path(MIRROR), body, nodes={"Primary": 1, "Follower": 1}, check=False)
+    accordant(beside_its_spec(MIRROR, tmp_path), body, nodes={"Primary": 1, "Follower": 1})
 
 
-def test_nested_values_are_sent_and_survive_a_kill(accordant: Runner) -> None:
+def test_nested_values_are_sent_and_survive_a_kill(accordant: Runner, tmp_path: Path) -> None:
     async def body(cluster: Driver) -> None:
         m: Any = cluster.module
         for request in (
@@ -76,7 +83,7 @@ def test_nested_values_are_sent_and_survive_a_kill(accordant: Runner) -> None:
             await cluster.request("n1", m.Share("n2"))
             await cluster.sleep(0.05)
 
-    accordant(module_path(DATA), body, nodes=2, constants=CONSTANTS, check=False)
+    accordant(beside_its_spec(DATA, tmp_path), body, nodes=2, constants=CONSTANTS)
 
 
 def test_requests_from_the_command_line(tmp_path: Path) -> None:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
+import subprocess
+import sys
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -138,6 +141,7 @@ def test_limits(m: Any) -> None:
             Requests(m, ROLES).normalize(wrong)
 
 
+@pytest.mark.slow
 def test_a_long_durable_list_writes_only_its_changes(tmp_path: Path) -> None:
     m: Any = module_of(ROOT / "tests/runtime/journal.accord")
     identity, cluster = Identity("Journal", m.SPEC_SHA256, "a", "Node", "{}"), m.Cluster(("a",))
@@ -173,3 +177,22 @@ def test_an_index_out_of_range_is_a_failed_assertion_and_lists_shrink(tmp_path: 
         (step,) = reproduced.shrunk.schedule.steps
         assert isinstance(step, Request)
         assert len(step.request.xs) == 1  # type: ignore[attr-defined]
+
+
+def test_a_run_is_the_same_for_every_hash_seed() -> None:
+    program = (
+        "import sys; import accordant_runtime as r\n"
+        "from accordant_runtime.codec import Codec\n"
+        "m = r.load_module(sys.argv[1]); codec = Codec(m)\n"
+        "run = r.simulate(m, r.make_cluster(m, {'Node': 2}), 1, steps=600, record=True)\n"
+        "print(r.dump_schedule(m, run.schedule))\n"
+        "for taken in r.replay_schedule(m, run.schedule).records:\n"
+        "    print([codec.encode_effect(effect) for effect in taken.effects or ()])\n"
+    )
+    command = [sys.executable, "-c", program, str(module_path(DATA))]
+    one, other = (
+        subprocess.check_output(command, env={**os.environ, "PYTHONHASHSEED": seed})
+        for seed in "12"
+    )
+    assert one == other
+    assert all(name in one for name in (b"Chosen", b"State", b"persist"))
