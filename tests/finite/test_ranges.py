@@ -84,7 +84,7 @@ def test_values_are_named_by_what_they_hold() -> None:
 
 
 def test_long_lists_drive_the_search() -> None:
-    """Each formula is linear in the list. Trying a carrier for each element would take minutes."""
+    """Each formula is linear in the list. Trying a carrier for each element would be quadratic."""
     count, v = 20_000, Var("v", VALUE)
     values = tuple(f"v{i}" for i in range(count))
     carriers = with_ranges(MODEL, {**CARRIERS, VALUE: values})
@@ -101,7 +101,7 @@ def test_long_lists_drive_the_search() -> None:
     for formula in formulas:
         total = compile_formula(formula, (N,), sizes=known_sizes(MODEL))(state, "a")
         assert total == sum(range(count))
-    assert time.process_time() - begun < 5
+    assert time.process_time() - begun < 2
 
 
 @pytest.mark.parametrize(("other", "width", "expected"), [(0, 10**30, 1), (5, 10, 10)])

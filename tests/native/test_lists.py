@@ -20,8 +20,10 @@ from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, labelled, possible
 from accordant.modelcheck.random_walks import Walks
+from accordant.modelcheck.replay import broken_properties
 from accordant.modelcheck.scenarios import search
 from accordant.native.engine import Engine, Limits, Stop
+from accordant.native.roam import Roamer
 from accordant.native.source import write
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
 
@@ -80,6 +82,17 @@ def test_both_engines_take_the_same_steps(path: Path, sizes: dict) -> None:
                 expected = {(number, layout.pack(after)) for number, after in steps}
                 assert set(engine.successors(layout.pack(state))) == expected
                 state = chance.choice([s for _, s in steps if s != state] or [state])
+
+
+def test_native_random_executions_keep_the_invariants() -> None:
+    model = model_of("clocks")
+    start = instance(model, {"Node": 2})
+    roamer = Roamer(model, start)
+    found = roamer.roam(1, roamer.pack([start]), steps=12, every=1, most=200)
+    packed = {found[at : at + roamer.size] for at in range(0, len(found), roamer.size)}
+    states = [roamer.layout.unpack(int.from_bytes(bits, "little")) for bits in packed]
+    assert len(states) > 20
+    assert not any(broken_properties(model, state) for state in states)
 
 
 def test_symmetry_with_more_elements_in_a_row_than_the_least_table_has(tmp_path: Path) -> None:
@@ -203,6 +216,23 @@ def test_scenarios(
     path.write_text((HERE / "mirror.accord").read_text("utf-8") + scenario, "utf-8")
     model = compile_file(path).model
     assert type(search.decide(model, model.scenarios[0], 60).verdict) is verdict
+
+
+def test_a_scenario_says_in_words_that_a_set_is_too_large(tmp_path: Path) -> None:
+    text = """request Go
+message All(xs: set int)
+role A single:
+    durable xs: set int = {2, 5, 8, 11, 14}
+    on request Go: send All(xs) to self
+    on All(ys): xs := ys
+scenario s:
+    A: request Go
+    expect true
+"""
+    model = parsed(tmp_path, text)
+    verdict = search.decide(model, model.scenarios[0], 60).verdict
+    assert isinstance(verdict, Unknown)
+    assert "the instance lacks the set that this step sends" in verdict.reason
 
 
 @pytest.mark.parametrize("guard", ["a + b + c + d != 7", "(a + b + c + d) % 2 = 7"])

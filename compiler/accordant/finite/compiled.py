@@ -336,11 +336,12 @@ class Program:
         """Return Python for the bodies by their variables: a dict, as a search may repeat one."""
         name, free = self._fresh("q"), sorted(free_variables(term), key=lambda v: v.name)
         call = f"{name}({', '.join(self._names[variable] for variable in free)})"
+        summand = supported(term.body)
         self.integers.also_in(term.variables, term.body)
-        self.integers.relevant |= dict.fromkeys(term.variables, contributes(supported(term.body)))
+        self.integers.relevant |= dict.fromkeys(term.variables, contributes(summand))
 
         def leaf() -> list[str]:
-            return [f"yield {self._row(term.variables)}, {self.expression(term.body)}"]
+            return [f"yield {self._row(term.variables)}, {self.expression(summand)}"]
 
         pending, unbound = open_conjuncts([support(term.body)], term.variables, self.normalizer)
         lines, outputs = [f"def {call}:", "    for _ in ONCE:"], frozenset(term.variables)
