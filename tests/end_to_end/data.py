@@ -153,7 +153,8 @@ class Data(Expressions):
             return f"{name} {r.choice(('=', '!='))} ({self.expression(known, place, depth)})"
 
         if type_.kind == "map":
-            return f"({about(place.plus(found))})" if type_ in self.nested else None
+            whole = type_ in self.nested and self.comparable(type_)
+            return f"({about(place.plus(found))})" if whole else None
         if type_.kind == "option":
             name = self.name("c")
             return f"({text} is some {name} and {about(place.plus((name, type_.parts[0])))})"

@@ -150,6 +150,10 @@ class Declarations:
         """Return the sets and lists that can be read."""
         return [x for x in place.readable if x[1].kind in ("set", "list")]
 
+    def comparable(self, type_: Type) -> bool:
+        """Whether two variables of a type can be compared: none is a map with integer keys."""
+        return type_.kind != "map" or (type_.parts[0] != INT and self.comparable(type_.parts[1]))
+
     def element(self, place: Place, name: str, type_: Type) -> tuple[str, Place]:
         """Return a name or pattern for an element of a set, and the place in which it is bound."""
         if self.seed < WITH_PATTERNS or type_.kind not in ("tuple", "record") or self.chance(0.3):

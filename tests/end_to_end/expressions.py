@@ -214,7 +214,7 @@ class Expressions(Declarations):
                     return None
                 text, type_ = r.choice(readable)
                 other = self.expression(type_, place, 1)
-                if other is None or other == text:
+                if other is None or other == text or not self.comparable(type_):
                     return None
                 if type_ == BOOL:
                     return (

@@ -23,6 +23,7 @@ from accordant.verdict import Refuted
 from benchmarks.scaling import KINDS, sizes, spec
 from tests.compiling import model_of
 from tests.end_to_end import test_code_is_model, test_proofs
+from tests.end_to_end.declarations import WITH_DATA
 from tests.end_to_end.specs import specs
 from tests.end_to_end.states import small_starts
 from tests.finite import exploring
@@ -148,6 +149,7 @@ def test_tags_keep_the_number_of_states(monkeypatch):
 
 def test_code_and_proofs_agree_with_the_encodings(forced):
     test_code_is_model.check(0, 8, range(1))
+    test_code_is_model.check(WITH_DATA, 4, range(1))
     test_proofs.check_proofs(100, 3, limit=100)
 
 

@@ -282,9 +282,10 @@ def _timers(storage: Storage, role: checked.Role) -> tuple[system.TimerLayout, .
     sort = Sort(role.type.name)
     found = []
     for timer in role.timers:
-        columns = (leaf for field in timer.fields for leaf in leaves(storage.shapes.of(field.type)))
+        shapes = tuple(storage.shapes.of(field.type) for field in timer.fields)
+        columns = (leaf for shape in shapes for leaf in leaves(shape))
         armed = Symbol(f"armed {sort}.{timer.name}", (sort, *columns), BOOL, mutable=True)
-        found.append(system.TimerLayout(timer.name, sort, armed, not role.never_crashes))
+        found.append(system.TimerLayout(timer.name, sort, armed, not role.never_crashes, shapes))
     return tuple(found)
 
 

@@ -28,7 +28,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
-from accordant.model.layout import RoleLayout, SignatureLayout
+from accordant.model.layout import Flat, RoleLayout, SignatureLayout
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
@@ -490,13 +490,15 @@ class TimerLayout(Struct, frozen=True):
     """A timer of a role: `armed` holds of a node and the timer's fields while it runs.
 
     The model itself lets timers run out at any time, so this symbol is none of its own.
-    `crashes`: whether nodes of the role can crash, and so lose their timers.
+    `crashes`: whether nodes of the role can crash, and so lose their timers. `fields` are the
+    shapes of its fields.
     """
 
     name: str
     role: Sort
     armed: Symbol
     crashes: bool
+    fields: tuple[Flat, ...] = ()
 
 
 class QuorumLayout(Placed, frozen=True):
