@@ -1,6 +1,6 @@
 """How long an editor waits for the language server.
 
-    python -m benchmarks.editor [SPEC]
+    python -m benchmarks.editor [SPEC] [--names N]
 
 The server is started anew, as an editor does it, and asked about names in all parts of it; then
 the same while somebody types, right behind each letter and when it is at work on the text.
@@ -71,7 +71,7 @@ async def end(client: LanguageClient) -> None:
     await client.stop()  # type: ignore[no-untyped-call]
 
 
-def places(text: str) -> list[types.Position]:
+def places(text: str, count: int) -> list[types.Position]:
     """Return the second letters of some names, from all parts of a text."""
     code = re.sub(r'""".*?"""|#[^\n]*', lambda m: re.sub(r"\w", " ", m[0]), text, flags=re.S)
     found = [
@@ -79,7 +79,7 @@ def places(text: str) -> list[types.Position]:
         for number, line in enumerate(code.split("\n"))
         for match in re.finditer(r"\b[a-z]\w{3,}\b", line)
     ]
-    return found[:: max(1, len(found) // PLACES)]
+    return found[:: max(1, len(found) // count)]
 
 
 def told(name: str, seconds: list[float]) -> str:
@@ -88,7 +88,7 @@ def told(name: str, seconds: list[float]) -> str:
     return f"  {name:12} {middle:6.1f} ms, at most {worst:6.1f} ms"
 
 
-async def measure(path: Path) -> None:
+async def measure(path: Path, names: int = PLACES) -> None:
     """Print how long each kind of question takes."""
     starts = []
     for _ in range(STARTS):
@@ -105,7 +105,7 @@ async def measure(path: Path) -> None:
     begun = time.perf_counter()
     await QUESTIONS["outline"](client, document, types.Position(0, 0))
     print(told("first look", [time.perf_counter() - begun]))
-    asked = places(text)
+    asked = places(text, names)
     version = 1
     for heading, questions, pause in (
         ("at rest", tuple(QUESTIONS), 0.0),
@@ -137,7 +137,11 @@ def main() -> None:
     """Measure with one spec."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").split("\n")[0])
     parser.add_argument("spec", nargs="?", type=Path, default=ROOT / "specs" / "raft.accord")
-    asyncio.run(measure(parser.parse_args().spec))
+    parser.add_argument("--names", type=int, default=PLACES, help="how many names to ask about")
+    options = parser.parse_args()
+    if options.names < 1:
+        parser.error("--names must be at least 1")
+    asyncio.run(measure(options.spec, options.names))
 
 
 if __name__ == "__main__":

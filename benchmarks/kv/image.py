@@ -22,7 +22,7 @@ from typing import Any, cast
 from accordant_runtime.host.application import Node
 from accordant_runtime.host.process import run_as_processes_do
 from accordant_runtime.kv.batch import Header, pack
-from accordant_runtime.kv.image import files_of
+from accordant_runtime.kv.image import files_of, read
 from accordant_runtime.kv.keeper import Keeper
 from accordant_runtime.kv.loading import Loading
 from accordant_runtime.kv.machine import Machine
@@ -75,13 +75,17 @@ async def measure(count: int, directory: Path) -> None:
     state = kept[0].state
     size = sum(file.size for file in files_of(state)) or len(state)
     print(f"{count:,} keys: {size:,} bytes, while {len(stops) - 1:,} batches were applied")
-    print(
-        f"  longest turns of the event loop: {stops[-1]:.0f}, {stops[-2]:.0f}, {stops[-3]:.0f} ms"
-    )
-    ended = asyncio.Event()
+    longest = ", ".join(f"{stop:.0f}" for stop in reversed(stops[-3:]))
+    print(f"  longest turns of the event loop: {longest} ms")
     began = process_time()
-    Loading(state, files, lambda machine: None, print, ended.set, print)
-    await ended.wait()
+    if files_of(state):
+        ended: asyncio.Future[None] = loop.create_future()
+        Loading(
+            state, files, lambda _: None, print, lambda: ended.set_result(None), ended.set_exception
+        )
+        await ended
+    else:  # a small snapshot is one value
+        read(state)
     print(f"  read back in {process_time() - began:.2f} s")
 
 
