@@ -17,6 +17,11 @@ from tests.processes import started
 
 ROOT = Path(__file__).parents[1]
 FENCE = re.compile(r"^( *)```(\w*)[^\n]*\n(.*?)^\1```$", re.MULTILINE | re.DOTALL)
+PAGES = [
+    path.relative_to(ROOT).as_posix()
+    for pattern in ("*.md", "docs/*.md", "editors/*/*.md")
+    for path in sorted(ROOT.glob(pattern))
+]
 
 
 def fenced(page: str) -> list[tuple[str, str]]:
@@ -92,7 +97,7 @@ class Shell:
         self._cleanup = cleanup
         self._started: list[Background] = []
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-        self._environment = os.environ | {"PATH": path, "PYTHONPATH": f".{os.pathsep}{ROOT}"}
+        self.environment = os.environ | {"PATH": path, "PYTHONPATH": f".{os.pathsep}{ROOT}"}
 
     def write(self, name: str, text: str) -> None:
         """Save a file."""
@@ -103,10 +108,11 @@ class Shell:
         done = subprocess.run(
             ["sh", "-e", "-c", script],
             cwd=self.directory,
-            env=self._environment,
+            env=self.environment,
+            stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
-            timeout=300,
+            timeout=600,
             check=False,
         )
         assert done.returncode == 0, script + done.stdout + done.stderr
@@ -120,7 +126,7 @@ class Shell:
                 started(
                     shlex.split(command, comments=True),
                     cwd=self.directory,
-                    env=self._environment,
+                    env=self.environment,
                     stdout=file,
                     stderr=subprocess.STDOUT,
                 )
@@ -135,6 +141,7 @@ class Shell:
 def shell_in(directory: Path) -> Iterator[Shell]:
     """Open a shell. Commands that still run afterwards are killed."""
     for name in ("specs", "generated"):
-        (directory / name).symlink_to(ROOT / name)
+        if not (directory / name).exists():
+            (directory / name).symlink_to(ROOT / name)
     with ExitStack() as cleanup:
         yield Shell(directory, cleanup)

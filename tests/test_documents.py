@@ -1,18 +1,20 @@
-"""Every runnable block of the manual belongs to a test, and every link has a target."""
+"""Every runnable block of the manual belongs to a test, and every link has a target.
+
+Commands outside fenced blocks run in test_shown_commands.py.
+"""
 
 from __future__ import annotations
 
-import importlib.util
 import re
 import shlex
+from collections import Counter
 from pathlib import Path
 
 import pytest
 from accordant_runtime import load_module, load_schedule, read_history
 
-from tests.manual import ROOT, block, blocks, fenced, shell_in
+from tests.manual import PAGES, ROOT, block, blocks, fenced, shell_in
 
-PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").glob("*.md"))]
 RUNNABLE = {
     *("sh", "console", "python", "toml", "yaml"),
     *("bash", "shell", "zsh", "py", "pycon", "yml"),  # other names for the same kinds
@@ -21,44 +23,54 @@ CLAIMS = {
     "tests/test_documents.py": {
         "docs/api.md": "python",
         "docs/histories.md": "python",
-        "docs/simulator.md": "python sh",
+        "docs/simulator.md": "python sh=1",
     },
     "tests/test_readme.py": {
-        "README.md": "console sh",
+        "README.md": "console",
         "docs/coming-from.md": "console",
-        "docs/tasks.md": "console python sh",
-        "docs/tutorial.md": "console python sh",
+        "docs/tasks.md": "console python=2 sh=2",
+        "docs/tutorial.md": "console python=2 sh=3",
+    },
+    "tests/test_shown_commands.py": {
+        "README.md": "sh=4",
+        "docs/kv.md": "console=1",
+        "docs/mutations.md": "sh",
     },
     "tests/test_protocols.py": {"docs/protocols.md": "python"},
     "tests/cluster/test_documentation.py": {
-        "docs/cluster.md": "python sh toml",
-        "docs/histories.md": "sh",
-        "docs/kv.md": "console sh",
-        "docs/local-clusters.md": "python sh toml",
+        "docs/cluster.md": "python=2 sh=6 toml=2",
+        "docs/histories.md": "sh=1",
+        "docs/kv.md": "sh=1",
+        "docs/local-clusters.md": "python=2 sh=4 toml=1",
     },
     "tests/command/test_documentation.py": {
-        "docs/ci.md": "sh toml yaml",
+        "docs/ci.md": "sh=2 toml=1 yaml=1",
         "docs/explore.md": "console sh",
         "docs/infer.md": "sh",
-        "docs/machines.md": "sh",
+        "docs/machines.md": "sh=1",
         "docs/reports.md": "sh",
         "docs/verify.md": "sh",
     },
-    "tests/emit/test_documentation.py": {"docs/generated-code.md": "python"},
+    "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=2"},
     "tests/examples/test_documentation.py": {"docs/examples.md": "console"},
-    "tests/flawed/test_mutations.py": {"docs/mutations.md": "sh"},
-    "tests/kv/test_moving.py": {"docs/kv.md": "python"},
+    "tests/kv/test_moving.py": {"docs/kv.md": "python=1"},
 }
-"""For each test file: the pages that it reads, and the kinds of block that it tests there."""
+"""For each test file: the pages that it reads, and the kinds of block that it tests there.
+
+`sh` means that the test runs every such block that it finds. `sh=2` means that it has code for two
+particular blocks, so a third would not run.
+"""
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
-def test_a_test_claims_each_kind_of_runnable_block(page: Path) -> None:
-    name = page.relative_to(ROOT).as_posix()
-    shown = {kind for kind, _ in fenced(name)} & RUNNABLE
-    claimed = {kind for pages in CLAIMS.values() for kind in pages.get(name, "").split()}
-    assert shown <= claimed, "run these blocks in a test, and add that test to CLAIMS"
-    assert claimed <= shown, "remove the claims on blocks that are gone"
+@pytest.mark.parametrize("page", PAGES)
+def test_a_test_claims_each_runnable_block(page: str) -> None:
+    shown = Counter(kind for kind, _ in fenced(page) if kind in RUNNABLE)
+    claims = [claim for pages in CLAIMS.values() for claim in pages.get(page, "").split()]
+    claimed = {
+        kind: int(count or shown[kind] or 1)
+        for kind, _, count in (claim.partition("=") for claim in claims)
+    }
+    assert dict(shown) == claimed, "run each new block in a test, then update CLAIMS"
 
 
 @pytest.mark.parametrize("test", CLAIMS)
@@ -93,13 +105,6 @@ def test_the_examples_of_formats_can_be_read(tmp_path: Path) -> None:
     assert len(load_schedule(load_module(ROOT / "generated/paxos.py"), schedule).steps) == 5
 
 
-def test_the_benchmarks_that_the_manual_names_exist() -> None:
-    text = "".join(page.read_text("utf-8") for page in PAGES)
-    names = set(re.findall(r"python -m (benchmarks(?:\.\w+)+)", text))
-    assert names
-    assert [name for name in sorted(names) if importlib.util.find_spec(name) is None] == []
-
-
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 CODE = re.compile(r"^```.*?^```$|`[^`\n]+`", re.MULTILINE | re.DOTALL)
 
@@ -111,7 +116,7 @@ def anchors(page: Path) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+@pytest.mark.parametrize("page", [ROOT / page for page in PAGES], ids=PAGES)
 def test_every_link_leads_somewhere(page: Path) -> None:
     broken = []
     for link in LINK.findall(CODE.sub("", page.read_text("utf-8"))):

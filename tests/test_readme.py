@@ -15,12 +15,14 @@ import shutil
 import signal
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
 from accordant.command.main import main
 
+from tests.manual import Shell, block, blocks, shell_in
 from tests.processes import started
 
 ROOT = Path(__file__).parents[1]
@@ -59,9 +61,35 @@ def run_block(text: str, capsys: pytest.CaptureFixture[str]) -> str:
     return text
 
 
-@pytest.mark.parametrize(
-    "document", ["README.md", "docs/tutorial.md", "docs/tasks.md", "docs/coming-from.md"]
-)
+def finish_the_tutorial(shell: Shell) -> None:
+    """Run the tutorial's other commands and its program, on the files that it has written."""
+    page = "docs/tutorial.md"
+    up, request, test = blocks(page, "sh")
+    assert shell.run("accordant infer lock.accord")
+    program = block(page, "python", "server.step")
+    effects = shell.run(shlex.join(["python", "-c", f"{program}print(effects)"]))
+    shown = program.splitlines()[-1].removeprefix("# ")
+    assert re.fullmatch(".*".join(map(re.escape, shown.split("..."))), effects.strip())
+    cluster = shell.start(up, "up: ")
+    shell.run(request)
+    cluster.expect("c1 output Taken()")
+    cluster.stop()
+    assert "passed" in shell.run(test)
+
+
+def finish_the_tasks(shell: Shell) -> None:
+    assert "passed" in shell.run("pytest test_vote.py")
+
+
+AFTERWARDS: dict[str, Callable[[Shell], None] | None] = {
+    "README.md": None,
+    "docs/tutorial.md": finish_the_tutorial,
+    "docs/tasks.md": finish_the_tasks,
+    "docs/coming-from.md": None,
+}
+
+
+@pytest.mark.parametrize("document", AFTERWARDS)
 def test_console_blocks(
     document: str,
     tmp_path: Path,
@@ -95,15 +123,9 @@ def test_console_blocks(
     if os.environ.get("ACCORDANT_UPDATE_GOLDENS"):
         path.write_text(expected)
     assert TIMES.sub("(time)", path.read_text()) == TIMES.sub("(time)", expected)
-    for name in re.findall(r"<!-- file (test_\w+\.py) -->", text):  # what the reader has written
-        done = subprocess.run(
-            [sys.executable, "-m", "pytest", name],
-            env={**os.environ, "PYTHONPATH": str(ROOT)},
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        assert done.returncode == 0, done.stdout
+    if finish := AFTERWARDS[document]:
+        with shell_in(tmp_path) as shell:
+            finish(shell)
 
 
 def test_the_readme_names_the_test_command() -> None:

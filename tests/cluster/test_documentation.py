@@ -78,6 +78,28 @@ def test_the_store_survives_a_restore_and_a_lost_disk(shell: Shell) -> None:
     cluster.stop()
 
 
+def test_a_lost_disk_is_rebuilt_from_copies(shell: Shell) -> None:
+    """The numbered procedure for nodes on several machines."""
+    up = block(KV, "sh", "cluster up")
+    cluster = shell.start(up, UP)
+    with connect(port=client_ports(shell)[0]) as client:
+        client.set("greeting", "hello")
+    cluster.stop()
+    live, repair = shell.directory / ".accordant/cluster", shell.directory / "repair"
+    shutil.rmtree(live / "nodes/s3/data")
+    for data in ("nodes/s1/data", "nodes/s2/data"):
+        shutil.copytree(live / data, repair / data)
+    shutil.copy(live / "cluster.toml", repair)
+    shell.run("accordant cluster replace raft s3 --data repair")
+    for data in ("nodes/s1/data", "nodes/s2/data"):
+        shutil.copy(repair / data / "disks", live / data)
+    shutil.copytree(repair / "nodes/s3/data", live / "nodes/s3/data")
+    cluster = shell.start(up, UP)
+    with connect(port=client_ports(shell)[2]) as client:
+        assert client.get("greeting") == b"hello"
+    cluster.stop()
+
+
 def test_a_local_cluster_is_controlled_and_its_traces_are_valid(shell: Shell) -> None:
     cluster = shell.start(block(LOCAL, "sh", "up paxos"), UP)
     *commands, down = block(LOCAL, "sh", "cluster request").splitlines()

@@ -30,7 +30,7 @@ def test_the_commands_succeed(text: str, tmp_path: Path) -> None:
             smaller = command
             for pattern, replacement in SMALLER.items():
                 smaller = re.sub(pattern, replacement, smaller)
-            if importlib.util.find_spec("matplotlib") is None:  # an optional dependency
+            if importlib.util.find_spec("matplotlib") is None:  # `.ci/manual` installs it
                 smaller = re.sub(r"--plot \S+", "", smaller)
             assert shell.run(
                 smaller

@@ -1,0 +1,220 @@
+"""The commands in the manual's sentences and indented blocks run, and so do its installations.
+
+Each command runs by itself in a copy of the repository and must succeed. That includes any command
+that is added to a page. The tables below list the commands that need something more. A synopsis or
+a mention of `accordant` that lacks its arguments is only parsed, in command/test_documentation.py.
+
+Benchmarks and installations are marked `slow`; `.ci/manual` runs them.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+import tomllib
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from accordant.command.options import command_line
+from accordant.errors import UsageError
+
+from tests.manual import FENCE, PAGES, ROOT, Shell, block, blocks, session, shell_in
+
+COMMAND = re.compile(
+    r"([A-Z_]+=\S+ )*"
+    r"(accordant (?!@)|(python3?|pip3?|npm|npx|code|nice|cd|git|java|sh|bash) |"
+    r"pytest |(?<= )pytest$|\.venv/bin/)"
+)
+SYNOPSIS = re.compile(r"\b[A-Z][A-Z_]+\b|[…|\[]")
+
+ARGUMENTS = {
+    "accordant torture raft": "--seconds 1",
+    "python -m benchmarks.kv --seconds 2": "--seconds 0.2 --failovers 1",
+    "python -m benchmarks.kv --profile": "--seconds 0.5",
+    "nice -n -5 python -m benchmarks.kv.large": "20000 100",
+    "python -m benchmarks.kv.image": "100000",
+    "python -m benchmarks.editor": "--names 2",
+    "python -m benchmarks.scaling": "--sizes 3",
+    "python -m accordant": "--version",
+    "ACCORDANT_UPDATE_GOLDENS=1 pytest": "tests/test_readme.py -k README.md",
+}
+"""The arguments that are added to a command, mostly to make it shorter."""
+
+VALUES = {
+    "FILE…": "tests/infer/protocols/election.accord",
+    "PATH_OF_ACCORDANT": ".",
+    "specs/*.accord": "specs/two_phase_commit.accord",
+}
+"""What replaces a placeholder or a long list of files."""
+
+ELSEWHERE = {
+    "accordant cluster stop s2": "docs/tasks.md",
+    "accordant cluster replace raft s3 --data repair": "tests/cluster/test_documentation.py",
+    "accordant infer lock.accord": "tests/test_readme.py",
+    "pytest test_vote.py": "tests/test_readme.py",
+}
+"""Commands that need files or a running cluster, and the test or tested block that has them."""
+
+FAILING = "docs/diagnostics.md"
+"""This page's indented commands show errors, which command/test_explain.py checks."""
+
+
+def commands_in(text: str, *, indented: bool = True) -> list[str]:
+    """Return the commands outside the fenced blocks of a page. An indented block is one script."""
+    prose = FENCE.sub("", text)
+    scripts = re.findall(r"(?m)(?<=\n\n)(?: {4}.*\n)+", prose) if indented else []
+    found = [re.sub(r"(?m)^ +", "", script).strip() for script in scripts]
+    found += [" ".join(span.split()) for span in re.findall("`([^`]+)`", prose)]
+    return [command for command in found if COMMAND.match(command) and is_complete(command)]
+
+
+def is_complete(command: str) -> bool:
+    """Return False for an `accordant` command with placeholders or without its arguments."""
+    if not command.startswith("accordant "):
+        return True
+    if SYNOPSIS.search(command):
+        return False
+    try:
+        if not {"--help", "--version"} & set(command.split()):  # these would print and exit
+            for line in command.splitlines():
+                command_line().parse_args(shlex.split(line)[1:])
+    except UsageError:
+        return False
+    return True
+
+
+SHOWN = {
+    page: commands_in((ROOT / page).read_text("utf-8"), indented=page != FAILING) for page in PAGES
+}
+COMMANDS = {
+    *(command for commands in SHOWN.values() for command in commands),
+    *(script.strip() for script in blocks("docs/mutations.md", "sh")),
+}
+PIP = {command for command in COMMANDS if command.startswith("pip")}
+EXTENSION = {command for command in COMMANDS if re.search(r"\bnp[mx] |^code ", command)}
+OTHERS = COMMANDS - PIP - EXTENSION - set(ELSEWHERE)
+
+
+def as_run(command: str) -> str:
+    script = f"{command} {ARGUMENTS.get(command, '')}"
+    for placeholder, value in VALUES.items():
+        script = script.replace(placeholder, value)
+    return script
+
+
+def clone(directory: Path) -> Path:
+    """Copy the repository without the files that git ignores."""
+    ignored = [line.rstrip("/") for line in (ROOT / ".gitignore").read_text("utf-8").split()]
+    copy = directory / "accordant"
+    shutil.copytree(ROOT, copy, ignore=shutil.ignore_patterns(".git", *ignored))
+    return copy
+
+
+@pytest.fixture
+def shell(tmp_path: Path) -> Iterator[Shell]:
+    """A shell in a copy of the repository, with the tests' own Python and an empty cache."""
+    with shell_in(clone(tmp_path)) as opened:
+        opened.environment["ACCORDANT_CACHE"] = str(tmp_path / "cache")
+        yield opened
+
+
+@pytest.fixture(scope="module")
+def installed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
+    """A shell in which the README's first command has run, and its environment is active."""
+    directory = tmp_path_factory.mktemp("installed")
+    with shell_in(clone(directory)) as opened:
+        del opened.environment["PYTHONPATH"]
+        opened.environment["ACCORDANT_CACHE"] = str(directory / "cache")
+        assert "no violation" in opened.run(block("README.md", "sh", "pip install -q . "))
+        programs = opened.directory / ".venv" / "bin"
+        opened.environment["PATH"] = f"{programs}{os.pathsep}{os.environ['PATH']}"
+        yield opened
+
+
+def needs(*programs: str) -> pytest.MarkDecorator:
+    missing = [program for program in programs if shutil.which(program) is None]
+    return pytest.mark.skipif(bool(missing), reason=f"not on the PATH: {', '.join(missing)}")
+
+
+def test_commands_are_found_wherever_a_page_shows_them() -> None:
+    text = (
+        "Run `python -m\nnew`, `A=1 pytest` or `accordant library`. `accordant verify` and\n"
+        "`accordant verify SPEC` are incomplete, and `x := 1` is no command.\n\n"
+        "    cd there\n    npm install\n\n```sh\npip install fenced\n```\n"
+    )
+    expected = ["cd there\nnpm install", "python -m new", "A=1 pytest", "accordant library"]
+    assert commands_in(text) == expected
+
+
+def test_the_tables_are_current() -> None:
+    assert {*ARGUMENTS, *ELSEWHERE} <= COMMANDS
+    assert [name for name in VALUES if not any(name in command for command in COMMANDS)] == []
+    for command, path in ELSEWHERE.items():
+        assert command in (ROOT / path).read_text("utf-8")
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        pytest.param(command, marks=[] if command.startswith("accordant ") else [pytest.mark.slow])
+        for command in sorted(OTHERS)
+    ],
+)
+def test_a_command_succeeds(command: str, shell: Shell) -> None:
+    shell.run(as_run(command))
+
+
+@pytest.mark.slow
+def test_the_snapshot_benchmark_reads_a_snapshot_that_is_one_value(shell: Shell) -> None:
+    assert "read back" in shell.run("python -m benchmarks.kv.image 100")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", sorted(PIP))
+def test_a_pip_command_succeeds(command: str, installed: Shell) -> None:
+    installed.run(f"{as_run(command)}\npip check")
+
+
+@pytest.mark.slow
+def test_the_workflow_installs_what_init_requires(installed: Shell) -> None:
+    (command,) = re.findall(r"run: (pip .*)", block("docs/ci.md", "yaml", "run: pip"))
+    installed.run(f"mkdir ../project\ncd ../project\naccordant init\n{command}")
+
+
+@pytest.mark.slow
+def test_the_cluster_of_the_readme_survives_a_kill(installed: Shell) -> None:
+    cluster = installed.start(block("README.md", "sh", "cluster up"), "up: ")
+    installed.run(block("README.md", "sh", "cluster kill"))
+    assert installed.run("accordant cluster status --json").count('"process": "up"') == 3
+    cluster.stop()
+
+
+@pytest.mark.slow
+@needs("redis-cli")
+def test_redis_cli_prints_what_is_shown(shell: Shell) -> None:
+    cluster = shell.start(block("docs/kv.md", "sh", "cluster up"), "up: ")
+    config = tomllib.loads((shell.directory / ".accordant/cluster/cluster.toml").read_text("utf-8"))
+    ports = (node["clients"].rpartition(":")[2] for node in config["nodes"].values())
+    for command, shown in session(block("docs/kv.md", "console", "redis-cli")):
+        # --no-raw selects the format that a terminal gets.
+        printed = shell.run(re.sub(r"-p \d+", f"--no-raw -p {next(ports)}", command))
+        assert printed.splitlines() == shown
+    cluster.stop()
+
+
+@pytest.mark.slow
+@needs("npm", "npx", "code")
+@pytest.mark.parametrize(
+    "page", [page for page, commands in SHOWN.items() if EXTENSION.intersection(commands)]
+)
+def test_the_extension_is_packaged_and_installed(page: str, shell: Shell, tmp_path: Path) -> None:
+    """A page's commands run in order, in the page's directory if it is the extension's own."""
+    start = Path(page).parent if page.startswith("editors/") else "."
+    shell.environment["VSCODE_EXTENSIONS"] = str(tmp_path / "extensions")  # not the user's own
+    shell.run("\n".join([f"cd {start}", *(one for one in SHOWN[page] if one in EXTENSION)]))
+    (extension,) = (tmp_path / "extensions").glob("accordant.accordant-*")
+    assert (extension / "extension.js").exists()
+    assert (extension / "node_modules" / "vscode-languageclient").is_dir()
