@@ -10,7 +10,9 @@ import accordant
 import pytest
 from accordant.deadline import Deadline, OutOfTime
 from accordant.errors import UsageError
+from accordant.finite.evaluate import evaluate
 from accordant.finite.priority import Rivals
+from accordant.finite.successors import machine
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.model.term import INT
@@ -196,6 +198,46 @@ def test_liveness(
     assert type(eventually.decide(model, model.eventualities[0], 60).verdict) is verdict
     if not compiled:
         assert type(possible.decide(model, model.possibilities[0], 60).verdict) is verdict
+
+
+@pytest.mark.parametrize(
+    ("choice", "verdict"),
+    [
+        ("pick x in xs\n        got := x", Possible),
+        ("pick x in set(xs)\n        got := x", Reachable),
+        ("got := max(xs, key=lambda x: x - x)", Possible),
+        (
+            "pick x in range(len(xs) * 5, len(xs) * 6)\n        got := x - len(xs) * 5 + 1",
+            Reachable,
+        ),
+    ],
+)
+def test_possible_picks_from_a_list_in_its_order(tmp_path: Path, choice: str, verdict) -> None:
+    text = f"""request Go
+role A single:
+    durable xs: list int = [2, 1]
+    durable got: int
+    on request Go:
+        {choice}
+possible p: A.got = 2
+"""
+    model = parsed(tmp_path, text)
+    assert type(possible.decide(model, model.possibilities[0], 60).verdict) is verdict
+
+
+def test_inputs_with_unions_are_taken_one_at_a_time(tmp_path: Path) -> None:
+    text = """union Op: Put(key: int, value: int), Swap(a: int, b: int), Noop
+request Go(a: Op, b: option Op, c: Op, ys: list int)
+role A single:
+    durable count: int
+    on request Go(a, b, c, ys) when a is Swap and b != none: count += len(ys)
+safety few: A.count < 9
+"""
+    model = parsed(tmp_path, text)
+    (action,) = (action for action in model.actions if action.handler == "on_request_go")
+    first = next(machine(model).enabled(action, instance(model), {}))
+    assert evaluate(action.guard, instance(model), first)
+    assert Walks(model, [small_scope(model, {})]).violation("few", 30) is not None
 
 
 @pytest.mark.parametrize("alone", [0.0, 5.0])

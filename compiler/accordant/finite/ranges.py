@@ -64,7 +64,7 @@ def first_value(carriers: Carriers, sort: Sort) -> Value:
 
 def shape_rows(shape: Flat, carriers: Carriers) -> list[Row]:
     """Return the values of a shape, correctly padded, in the order of their columns' carriers."""
-    rows = _Rows(shape, carriers)
+    rows = ShapeRows(shape, carriers)
     return [rows.row(place) for place in range(rows.size)]
 
 
@@ -93,7 +93,7 @@ def _elements(carriers: Carriers, sort: Sort) -> Sequence[Value]:
     return (False, True) if sort == BOOL else carriers[sort]
 
 
-class _Rows:
+class ShapeRows:
     """The `shape_rows` of a shape by their places, without listing them."""
 
     def __init__(self, shape: Flat, carriers: Carriers) -> None:
@@ -101,9 +101,10 @@ class _Rows:
         self.size = shape_size(shape, carriers)
         self._width = len(leaves(shape))
         parts = () if isinstance(shape, Leaf) else _parts(shape)
-        self._parts = [_Rows(part, carriers) for part in parts]
+        self._parts = [ShapeRows(part, carriers) for part in parts]
 
     def row(self, place: int) -> Row:
+        """Return the row at a place."""
         shape = self._shape
         if isinstance(shape, Leaf):
             return (_elements(self._carriers, shape.sort)[place],)
@@ -121,7 +122,7 @@ class _Rows:
         raise IndexError(place)
 
     def place(self, row: Row) -> int:
-        """Raises `ValueError` if the row is not among them."""
+        """Return the place of a row. Raises `ValueError` if it is not among them."""
         shape, place = self._shape, 0
         if isinstance(shape, Leaf):
             return _elements(self._carriers, shape.sort).index(row[0])
@@ -137,12 +138,12 @@ class _Rows:
         raise ValueError(f"{row} is not padded")
 
     @cached_property
-    def _cases(self) -> list[tuple[Value, Row, _Rows | None, Row]]:
+    def _cases(self) -> list[tuple[Value, Row, ShapeRows | None, Row]]:
         """For each tag of a variant its case, between the blanks of the other cases."""
         shape = self._shape
         assert not isinstance(shape, Leaf | Product)
         blanks = tuple(first_value(self._carriers, sort) for sort in leaves(shape)[1:])
-        cases: dict[Value, tuple[Row, _Rows | None, Row]] = {False: (blanks, None, ())}
+        cases: dict[Value, tuple[Row, ShapeRows | None, Row]] = {False: (blanks, None, ())}
         start = 0
         for label, case in zip(shape.labels, self._parts, strict=True):
             cases[label] = blanks[:start], case, blanks[start + case._width :]
@@ -221,8 +222,8 @@ class Lists(Range):
     longest: int
 
     @cached_property
-    def _rows(self) -> _Rows:
-        return _Rows(self.element, dict(self.carriers))
+    def _rows(self) -> ShapeRows:
+        return ShapeRows(self.element, dict(self.carriers))
 
     @cached_property
     def size(self) -> int:
@@ -267,12 +268,12 @@ class Maps(Range):
     carriers: tuple[tuple[Sort, Sequence[Value]], ...]
 
     @cached_property
-    def _keys(self) -> _Rows:
-        return _Rows(self.key, dict(self.carriers))
+    def _keys(self) -> ShapeRows:
+        return ShapeRows(self.key, dict(self.carriers))
 
     @cached_property
-    def _values(self) -> _Rows:
-        return _Rows(self.value or Product(()), dict(self.carriers))
+    def _values(self) -> ShapeRows:
+        return ShapeRows(self.value or Product(()), dict(self.carriers))
 
     @cached_property
     def _default(self) -> int:

@@ -13,7 +13,6 @@ from functools import lru_cache
 from math import prod
 from typing import Final
 
-from accordant.finite.bounds import is_determined
 from accordant.finite.compiled import Compiled, compile_formula, known_sizes
 from accordant.finite.counted import Met
 from accordant.finite.effects import Occurrences
@@ -21,7 +20,8 @@ from accordant.finite.evaluate import carrier, evaluate, table_rows
 from accordant.finite.growth import extended, grown_rows
 from accordant.finite.indexes import Indexes
 from accordant.finite.initial import Initial
-from accordant.finite.integers import canonical, inputs
+from accordant.finite.inputs import StructuredInputs, Values, assignments
+from accordant.finite.integers import canonical
 from accordant.finite.ranges import collection_sorts, each_row, size_of
 from accordant.finite.rigid import rigid_structure, sized_carriers
 from accordant.finite.stepping import Change, Guard, Updates
@@ -44,6 +44,9 @@ __all__ = [
 _STEPS: Final = 1000
 """Combinations of values that are made at once for parameters that the guard does not mention."""
 
+_VALUES: Final = 100
+"""The same for inputs that hold lists, maps or variants; other inputs multiply them."""
+
 _LOOPS: Final = 10
 """Such parameters at most, if each is to be a loop of the compiled guard; Python nests 20."""
 
@@ -62,6 +65,7 @@ class Machine:
         self._sizes = known_sizes(model)
         self._guards: dict[tuple[str, tuple[Var, ...]], Guard] = {}
         self._free: dict[str, tuple[Var, ...]] = {}
+        self._inputs: dict[str, StructuredInputs] = {}
         self._updates: dict[str, Updates] = {}
         self._effects: dict[str, tuple[Occurrences, ...]] = {}
         self.initial = Initial(model, self._indexes, self._sizes)
@@ -120,31 +124,40 @@ class Machine:
         self, action: Action, structure: Structure, known: Mapping[Var, Value]
     ) -> Iterator[Mapping[Var, Value]]:
         """Yield the assignments of the action's parameters that extend `known`; see `enabled`."""
+        if large := self.large_inputs(action, structure, known.keys()):
+            for given in assignments(large):
+                yield from self.enabled(action, structure, {**known, **given})
+            return
         choices = self.choices(action, structure, known.keys())
         if choices:
             rows: list[Mapping[Var, Value]] = []
-            terms = (action.guard, *(content.formula for content in action.contents))
-            dependent = any(free_among(choices, term) for term in terms)
+            dependent = any(free_among(choices, value) for value in action.definitions.values())
             for values in each_row(*choices.values()):
                 chosen = dict(zip(choices, values, strict=True))
                 if not rows or dependent:  # else the other parameters are the same for all
                     rows = list(self.enabled(action, structure, {**known, **chosen}))
-                if not rows and not dependent:
+                if not rows:
                     return
                 yield from ({**row, **chosen} for row in rows)
             return
         guard = self.guard(action, known.keys())
-        given = [known[p] for p in action.parameters if p in known]
-        for row in guard(structure, given):
+        for row in guard(structure, [known[p] for p in action.parameters if p in known]):
             yield dict(zip(action.parameters, row, strict=True))
+
+    def large_inputs(self, action: Action, structure: Structure, known: Collection[Var]) -> Values:
+        """Return the values of the inputs that hold lists, maps or variants, if they are many."""
+        inputs = self._inputs.get(action.name)
+        if inputs is None:
+            inputs = self._inputs[action.name] = StructuredInputs(self.model, action)
+        values = inputs.values(structure, known)
+        return values if values and prod(rows.size for _, rows in values) > _VALUES else ()
 
     def choices(
         self, action: Action, structure: Structure, known: Collection[Var]
     ) -> Mapping[Var, tuple[Value, ...]]:
         """Return the values of the parameters of which the guard says nothing, if they are many.
 
-        Whether the action is enabled does not depend on them, except for lists and maps among the
-        inputs, which the guard may test but does not determine. Where they are few, there are none
+        Whether the action is enabled does not depend on them. Where they are few, there are none
         here: it is quicker to go through all at once.
         """
         free = self._free.get(action.name)
@@ -152,9 +165,6 @@ class Machine:
             options = (content.formula for content in action.contents if content.value is None)
             said = {v for content in action.contents for v in content.variables}
             said.update(*map(free_variables, action.unfolded(action.guard, *options)))
-            for v in inputs(action, collection_sorts(self.model)):
-                if not is_determined(v, action.guard):
-                    said.discard(v)
             free = self._free[action.name] = tuple(p for p in action.parameters if p not in said)
         values = {p: carrier(structure, p.sort) for p in free if p not in known} if free else {}
         many = len(values) > _LOOPS or prod(map(size_of, values.values())) > _STEPS

@@ -33,12 +33,16 @@ from accordant.model.term import (
 
 @dataclass(frozen=True, slots=True)
 class Extreme:
-    """`formula` holds of `variables`, the columns of `value`; `defined` is to be proved."""
+    """`formula` holds of `variables`, the columns of `value`; `defined` is to be proved.
+
+    `among`: the list that it is an element of, if any.
+    """
 
     variables: tuple[Var, ...]
     value: SymbolicValue
     formula: Term
     defined: Term
+    among: Term | None = None
 
 
 def extreme(scope: Scope, node: checked.Best) -> Extreme:
@@ -66,7 +70,7 @@ def extreme(scope: Scope, node: checked.Best) -> Extreme:
     empty = (negation(inhabited), TRUE if default is None else all_equal(best, default))
     formula = disjunction((conjunction((set_.contains(best), unbeaten)), conjunction(empty)))
     defined = inhabited if node.default is None else TRUE
-    return Extreme(best, scope.unpack(set_.shape, best), formula, defined)
+    return Extreme(best, scope.unpack(set_.shape, best), formula, defined, set_.list)
 
 
 def _zero(scope: Scope, variable: Var) -> Term:

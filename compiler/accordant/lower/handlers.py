@@ -119,10 +119,12 @@ class HandlerScope(StepScope):
                 assert isinstance(present, Scalar)
                 self.now[place] = Scalar(Element(state, present.term.sort))
             case checked.PickFrom(binding=binding, domain=domain, condition=condition):
-                variables = self._pick(binding)
+                at, variables = len(self.choices), self._pick(binding)
                 if statement.parts is not None:
                     self.bind_pattern(statement.parts, self.locals[binding.number])
-                there = implication(path, self.contains(domain, variables))
+                elements = self.elements(domain)
+                self.choices[at] = Choice("pick", binding.name, variables, elements.list)
+                there = implication(path, elements.contains(variables))
                 self.decide(there, statement.span)
                 if condition is not None:
                     self.decide(implication(path, self.formula(condition)), condition.span)

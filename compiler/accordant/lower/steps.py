@@ -175,7 +175,8 @@ class StepScope(Scope):
         if expression.key is None:
             self.contents.append(Content(found.variables, found.formula))
         else:
-            self.choices.append(Choice("pick", found.variables[0].name, found.variables))
+            name = found.variables[0].name
+            self.choices.append(Choice("pick", name, found.variables, found.among))
         if commits(expression):
             self.need(f"non-empty set for {expression.kind}", found.defined)
         return found.value

@@ -178,11 +178,15 @@ Trigger: TypeAlias = Union[Received, Requested, TimedOut, Started, Recovered, Cr
 
 
 class Choice(Struct, frozen=True):
-    """A `pick` (chosen by the node) or an `ask` (answered by the application)."""
+    """A `pick` (chosen by the node) or an `ask` (answered by the application).
+
+    `among`: the list that is picked from, in whose order generated code tries the candidates.
+    """
 
     kind: Literal["pick", "ask"]
     name: str
     variables: tuple[Var, ...]
+    among: Term | None = None
 
 
 class Elements(Struct, frozen=True):

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from itertools import islice
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.integers import RADIUS, inputs
+from accordant.finite.integers import RADIUS
 from accordant.finite.priority import Rivals, event_fields
-from accordant.finite.ranges import LENGTH, collection_sorts
+from accordant.finite.ranges import LENGTH
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
@@ -30,7 +30,7 @@ _SECONDS = 60.0
 """How long the solver may look for constants."""
 
 _OFFERS = 10_000
-"""Steps of one action at most that are offered; a list or map input can have far more values."""
+"""Steps of one action at most that are offered; inputs with lists, maps or unions can have more."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,7 +146,7 @@ class Path:
             if isinstance(action.trigger, Started):
                 continue
             seen = set()
-            most = _OFFERS if inputs(action, collection_sorts(self.model)) else None
+            most = _OFFERS if self._machine.large_inputs(action, state, ()) else None
             for arguments in islice(self._machine.enabled(action, state, {}), most):
                 meant = _meant(action, arguments)
                 if meant in seen:

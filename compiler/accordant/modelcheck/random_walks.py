@@ -250,8 +250,11 @@ class Walks:
             return times[action.name] * weights[action.name] + _WHIM * chance.random()
 
         def choose(action: Action) -> Step | None:
-            choices = self._machine.choices(action, state, ())
-            known = {p: values[chance.randrange(size_of(values))] for p, values in choices.items()}
+            known: dict[Var, Value] = {}
+            for variables, rows in self._machine.large_inputs(action, state, ()):
+                known.update(zip(variables, rows.row(chance.randrange(rows.size)), strict=True))
+            choices = self._machine.choices(action, state, known.keys())
+            known |= {p: values[chance.randrange(size_of(values))] for p, values in choices.items()}
             possible = list(self._machine.enabled(action, state, known))
             new = [row for row in possible if (action.name, *row.values()) not in taken]
             if not new and chance.random() >= _AGAIN:

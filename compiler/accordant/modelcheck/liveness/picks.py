@@ -1,26 +1,29 @@
 """The value that generated code takes for a `pick`, where the model allows any.
 
-Code takes the first candidate in the order of `repr`, the least of integers, and the least value
-above given bounds. Nodes and opaque values have names that the user chooses; an instance orders
-them as its carriers do.
+Code takes the first candidate of a list, that of a set in the order of `repr`, the least of
+integers, and the least value above given bounds. Nodes and opaque values have names that the user
+chooses; an instance orders them as its carriers do.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations
 
+from accordant.finite.bounds import interval, is_determined
 from accordant.finite.evaluate import carrier
 from accordant.finite.priority import event_inputs
 from accordant.finite.structure import Structure
 from accordant.model.forms import instantiate
+from accordant.model.operations import contains, length, sliced
 from accordant.model.sorts import EnumSort
-from accordant.model.system import Action, Model
+from accordant.model.system import Action, Choice, Model
 from accordant.model.term import (
     BOOL,
     FALSE,
     INT,
+    ZERO,
     Apply,
     Sort,
     Symbol,
@@ -38,8 +41,9 @@ from accordant.model.term import (
 
 def orders(model: Model) -> tuple[Symbol, ...]:
     """Return the rigid relations that order the candidates of the model's picks."""
-    sorts = (v.sort for action in model.actions for v in _picked(action))
-    return tuple(dict.fromkeys(_order(sort) for sort in sorts if sort != INT))
+    choices = (c for a in model.actions for c in a.choices if c.kind == "pick" and c.among is None)
+    sorts = (v.sort for choice in choices for v in choice.variables)
+    return tuple(dict.fromkeys(map(_order, sorts)))
 
 
 def with_orders(model: Model, state: Structure) -> Structure:
@@ -71,9 +75,12 @@ def _earlier(action: Action, picked: Sequence[Var], fixed: Sequence[Var]) -> Ter
     given = {action.node, *event_inputs(action), *answers, *fixed}
     copies = {p: Var(f"other {p.name}", p.sort) for p in action.parameters if p not in given}
     earlier: Term = FALSE
+    listed = {v: c for c in action.choices if c.among is not None for v in c.variables}
     for own in reversed(picked):
         less: Term = Apply(_order(own.sort), (copies[own], own))
-        if own.sort == INT:  # also outside the range
+        if own in listed:
+            less = _occurs_earlier(listed[own], copies)
+        elif own.sort == INT and _is_guarded(own, action):  # also outside the range
             less = negation(at_most(own, copies[own]))
         earlier = disjunction((less, conjunction((equal(copies[own], own), earlier))))
     options = [content for content in action.contents if content.value is None]
@@ -82,6 +89,25 @@ def _earlier(action: Action, picked: Sequence[Var], fixed: Sequence[Var]) -> Ter
     contents += map(equal, shared.keys(), shared.values())
     enabled = instantiate(conjunction((action.guard, *contents)), copies)
     return exists(copies.values(), conjunction((earlier, enabled)))
+
+
+def _is_guarded(variable: Var, action: Action) -> bool:
+    """Whether a pick has finitely many candidates; in a branch that is not taken it is anything."""
+    others = set(action.parameters) - {variable}
+    span = interval(variable, (action.guard,), others, {INT})
+    return span is not None or is_determined(variable, action.guard)
+
+
+def _occurs_earlier(choice: Choice, copies: Mapping[Var, Var]) -> Term:
+    """Return that the copies of a pick's variables are in its list before they themselves are."""
+    assert choice.among is not None
+    end = Var("end of the earlier ones", INT)
+    before = sliced(choice.among, ZERO, end)
+    found = contains(before, (copies[variable] for variable in choice.variables))
+    inside = (at_most(ZERO, end), at_most(end, length(choice.among)))
+    return exists(
+        (end,), conjunction((*inside, found, negation(contains(before, choice.variables))))
+    )
 
 
 def _picked(action: Action) -> list[Var]:
