@@ -126,7 +126,7 @@ def round_trip(text, count=30):
     return truths
 
 
-@pytest.mark.parametrize("name", ["clocks", "entries", "locks", "operations"])
+@pytest.mark.parametrize("name", ["clocks", "entries", "locks", "operations", "shelves"])
 def test_printed_invariants_compile_and_mean_the_same(name):
     assert round_trip(PATHS[name].read_text()) == {True, False}
 

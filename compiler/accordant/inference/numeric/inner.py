@@ -104,7 +104,9 @@ def paired(templates: Templates, sheet: Sheet) -> Iterator[Frame]:
                 if frame.source and not sorts.isdisjoint(v.sort for v in frame.variables):
                     rows = partial(_elements, whole)
                     yield _extended(frame, contains(whole, columns), columns, rows, pair=True)
-            elif in_range(whole, first := frame.variables[-1]) == _range_of(frame.inner.guard):
+            elif frame.further and _is_index(
+                first := frame.variables[-1], whole, frame.inner.guard
+            ):
                 index = Var(f"later {first.name}", INT)
                 guard = conjunction(
                     (element_at(whole, index, columns), negation(at_most(index, first)))
@@ -113,8 +115,8 @@ def paired(templates: Templates, sheet: Sheet) -> Iterator[Frame]:
                 yield _extended(frame, guard, (*columns, index), rows, pair=True)
 
 
-def _range_of(guard: Term) -> Term:
-    return conjunction(conjuncts(guard)[:2])
+def _is_index(index: Var, whole: Term, guard: Term) -> bool:
+    return index.sort == INT and {*conjuncts(in_range(whole, index))} <= {*conjuncts(guard)}
 
 
 def joined(templates: Templates, frame: Frame, later: Iterable[Frame]) -> Iterator[Frame]:

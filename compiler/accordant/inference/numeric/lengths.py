@@ -11,7 +11,6 @@ from typing import Any, TypeVar, get_args
 
 from msgspec import Struct, structs
 
-from accordant.diagnostics import Span
 from accordant.finite.ranges import collection_sorts
 from accordant.inference.lemma import Lemma, Part
 from accordant.model.forms import Names, lift_conditionals, negation_normal, quantified, rebuild
@@ -95,8 +94,9 @@ class Lengths:
             found = translate(found)
         elif isinstance(node, tuple):
             found = tuple(self.converted(part, translate) for part in node)
-        elif isinstance(node, Struct) and not isinstance(node, Span):
-            parts = {f: self.converted(getattr(node, f), translate) for f in node.__struct_fields__}
+        elif isinstance(node, Struct):
+            fields = (name for name in node.__struct_fields__ if name != "span")
+            parts = {name: self.converted(getattr(node, name), translate) for name in fields}
             found = structs.replace(node, **parts)
         result: _Node = found
         return result
