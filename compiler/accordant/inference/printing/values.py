@@ -101,11 +101,16 @@ class Values:
                 assert first is not None
                 return first
             case Product():
-                texts = [self.text(part, own, unknown) for part, own in parts_of(shape, columns)]
-                return f"{shape.record or ''}({', '.join(texts)})"
+                return self._product(shape, columns, unknown)
             case Variant():
                 return self._variant(shape, columns, unknown)
         assert_never(shape)
+
+    def _product(
+        self, shape: Product, columns: Sequence[str | None], unknown: Callable[[Flat], str]
+    ) -> str:
+        texts = [self.text(part, own, unknown) for part, own in parts_of(shape, columns)]
+        return f"{shape.record or ''}({', '.join(texts)})"
 
     def _variant(
         self, shape: Variant, columns: Sequence[str | None], unknown: Callable[[Flat], str]
@@ -114,8 +119,10 @@ class Values:
         cases = zip(shape.split(columns[1:]), shape.split(shape.blanks), strict=True)
         for (label, case, own), (_, _, blanks) in cases:
             if tag == label_text(label):
-                text = self.text(case, own, unknown)
-                found = some(text) if shape.name is None else text.removesuffix("()")
+                if shape.name is not None and isinstance(case, Product):  # a case is no type
+                    found = self._product(case, own, unknown).removesuffix("()")
+                else:
+                    found = some(self.text(case, own, unknown))
             elif any(x not in (None, self._closed(b)) for x, b in zip(own, blanks, strict=True)):
                 return UNWRITTEN
         return found
