@@ -47,7 +47,7 @@ def parsed(folder: Path, text: str) -> Model:
     ("name", "sizes", "symmetric"),
     [
         ("mirror", {"Follower": 1, "Command": 2, INT.name: 2}, True),
-        ("raft", {"Node": 3, "Command": 1, "Term": 2}, True),
+        ("raft", {"Node": 3, "Command": 1, "Term": 2, "list Entry": 1}, True),
         ("clocks", {"Node": 2}, False),  # nodes are keys of a map in a message
         ("batches", {"Node": 3}, True),
     ],
@@ -145,6 +145,13 @@ def test_lengths_are_given_or_grow(tmp_path: Path) -> None:
     assert accordant.explore(path, size="V=1").instances[-1].sizes["list V"] == 4
     with pytest.raises(UsageError, match="list is at most 100"):
         accordant.explore(path, size="list=101")
+
+
+def test_symmetry_where_a_list_has_more_values_than_a_word_has_bits(tmp_path: Path) -> None:
+    path = written(tmp_path, LENGTHS.replace("< 4", "< 5"))
+    (one,) = accordant.explore(path, size="V=3,list=4").instances
+    # Up to symmetry, a list is a partition of its positions into three parts at most.
+    assert (one.states, one.distinct) == (1 + 3 + 9 + 27 + 81, 1 + 1 + 2 + 5 + 14)
 
 
 def test_the_evaluator_takes_over_where_a_range_is_too_large(tmp_path: Path) -> None:
