@@ -127,6 +127,7 @@ CASES = (
         {"Server": 2},
         "reads_are_fresh",
     ),
+    Case("viewstamped_replication_own_log", "viewstamped_replication", {"Replica": 3}),
     Case("causal_broadcast_fifo", "causal_broadcast", {"Node": 3}, "causal_order"),
     Case("vector_clocks_one_ahead", "vector_clocks", {"Node": 3}, "causal_order"),
     Case("money_transfer_credits_twice", "money_transfer", {"Branch": 2}, "nothing_is_created"),

@@ -134,7 +134,7 @@ class Collections:
         found: dict[str, Hypothesis] = {}
         while True:
             sorts = {sort for s in symbols for sort in (*s.arguments, s.result)}
-            subjects = (
+            subjects: tuple[Sort | Symbol, ...] = (
                 *(sort for sort in self._sorts if sort in sorts),
                 *sorted(symbols & self._joins.keys(), key=str),
             )

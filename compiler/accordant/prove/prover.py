@@ -100,7 +100,7 @@ _MATCHING = 500_000  # of an attempt that only matches
 _INSTANCES = 120  # at most so many instances of totality in one attempt
 _ITERATIONS = 4  # of Z3's model-based instantiation with lists or maps, per `_GLANCE` of budget
 _WITNESS = 6  # with lists or maps: the weight of an instance that has a witness; Z3 stops at 20
-_GROUPS = 24  # with lists: choices of hypotheses with witnesses that are tried by themselves
+_SINGLES, _GROUPS = 8, 24  # with lists: choices among the hypotheses with witnesses
 _OWN = 5_000  # formulas of tasks that are kept translated
 
 
@@ -290,6 +290,9 @@ class Prover:
         )
         others = {h.digest for h in self._theory.properties if h.name != task.obligation.name}
         own = tuple(h for h in universal if h.digest not in others or len(h.symbols) == 1)
+        # Hypotheses with witnesses feed each other, and a proof needs few of them.
+        rest = [h for h in everything if h not in universal]
+        rest.sort(key=lambda h: -len(h.symbols & task.symbols))
         close = self._near(task, universal)
         forward = _Attempt(everything, False, True, _MATCHING, self._seed, "forward")
         both = replace(forward, form="both ways")
@@ -300,19 +303,16 @@ class Prover:
                 yield from (replace(cached, laws=strength) for strength in Strength)
             yield replace(forward, hypotheses=close, totality=False, budget=_GLANCE)
             yield replace(forward, hypotheses=own, budget=_GLANCE)
-            for hypotheses in (universal, everything):
-                yield replace(forward, hypotheses=hypotheses)
-                yield replace(forward, hypotheses=hypotheses, laws=Strength.ORDER)
+            yield from (replace(forward, hypotheses=universal), forward)
+            yield from (replace(forward, hypotheses=(*universal, one)) for one in rest[:_SINGLES])
+            yield replace(forward, hypotheses=universal, laws=Strength.ORDER)
             yield replace(both, hypotheses=universal)
             yield replace(both, hypotheses=close, laws=Strength.EXTENSIONAL)
-            yield from (replace(chase, laws=Strength.ORDER), both, chase)
+            yield from (replace(chase, laws=Strength.ORDER), chase)
         if effort not in ("glance", "on to long"):
-            # Hypotheses with witnesses feed each other, and a proof needs few of them.
-            rest = [h for h in everything if h not in universal]
-            rest.sort(key=lambda h: -len(h.symbols & task.symbols))
             groups = itertools.chain(*(itertools.combinations(rest, size) for size in (1, 2, 3)))
             for some in itertools.islice(groups, _GROUPS):
-                yield replace(forward, hypotheses=(*universal, *some))
+                yield replace(forward, hypotheses=(*universal, *some), budget=_BUDGET)
         for attempt in attempts:
             if effort == "glance" and (attempt.sums or 0) <= Depth.STEP:
                 continue

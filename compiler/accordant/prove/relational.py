@@ -246,10 +246,10 @@ class _Encoder:
                 return value
             case Arithmetic() | Sum() | Join() | Operation(operator="+" | "slice" | "length"):
                 return rebuild(value, lambda part: self._value(part, names))
-            case Apply() | Operation() if not (available := self._available(value)):
+            case Apply() | Operation() if not self._available(value):
                 return rebuild(value, lambda part: self._value(part, names))
             case Apply() | Operation() if value.sort == INT or value.sort in self.collections:
-                read = available[0]
+                read = self._available(value)[0]
                 variable = names.fresh("value", read.symbol.result)
                 inner = self._value(replace(value, {read: variable}), names)
                 row = self._row(read, variable)
