@@ -114,7 +114,7 @@ class Generator(Data):
             lines = self.data_statement(role, place, block if depth > 0 else None)
             return [indent + line for line in lines]
         if self.short and self.chance(0.25):
-            return [indent + line for line in self._short_statement(role, place)]
+            return [indent + x for x in self._short_statement(role, place) if "None" not in x]
         match kind:
             case "perform":
                 line = self.call(*r.choice(self.procedures), place, 1)
