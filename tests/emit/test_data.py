@@ -169,6 +169,15 @@ def test_an_assumption_with_an_index_out_of_range(m: Any) -> None:
     assert [broken([]), broken([1]), broken([-1])] == [False, False, True]
 
 
+def test_an_assumption_reads_a_content_only_where_there_is_one() -> None:
+    m = module_for(
+        "protocol P\nassume known: forall n: Node: n.limit is some x and x > 0\n"
+        "role Node:\n    const limit: option int\n"
+    )
+    nodes = [m.Node("a", m.Cluster(("a",)), limit=limit) for limit in (None, 0, 1)]
+    assert [bool(m.broken_assumptions({"a": node})) for node in nodes] == [True, True, False]
+
+
 def test_an_entry_is_written_at_the_key_from_before_its_assignment() -> None:
     m = module_for(
         "protocol P\nrequest Go\nrole Node:\n    durable next_of: map int to int\n"

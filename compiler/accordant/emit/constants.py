@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 from accordant.check import checked
 from accordant.check.types import BoolType, RecordType, RoleType, Type
-from accordant.check.walk import expanded, parts
+from accordant.check.walk import everything, expanded, parts
 from accordant.emit.expressions import Code, Expressions, Generator, ranges
 from accordant.emit.scopes import Names
 from accordant.emit.strength import Strength
@@ -94,7 +94,7 @@ class _Writer(Expressions):
     def failures(self, node: checked.Expression) -> Iterator[tuple[_Loops, str]]:
         """Yield when a part of the formula is not so, under the loops that it needs."""
         match node:
-            case checked.Logical(operator="and", left=left, right=right):
+            case checked.Logical(operator="and", left=left, right=right) if not _unwraps(right):
                 yield from self.failures(left)
                 yield from self.failures(right)
             case checked.Quantified(kind="forall", bindings=bindings, body=body):
@@ -236,3 +236,8 @@ def _is_partial(node: checked.Expression) -> bool:
 
 def _function(kind: str) -> str:
     return "all" if kind == "forall" else "any"
+
+
+def _unwraps(node: checked.Expression) -> bool:
+    """Whether a conjunct reads a content, and so may be evaluated only after the one before it."""
+    return any(isinstance(part, checked.Content) for part in everything(node))
