@@ -26,7 +26,6 @@ from accordant.model.sorts import IntegerSort, ListSort, MapSort, OpaqueSort
 from accordant.model.term import (
     BOOL,
     INT,
-    ONE,
     TRUE,
     ZERO,
     Apply,
@@ -44,7 +43,6 @@ from accordant.model.term import (
     free_variables,
     implication,
     ite,
-    negation,
     subterms,
 )
 from accordant.prove.collection_laws import Law, join_laws, laws_of, result
