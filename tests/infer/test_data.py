@@ -35,6 +35,7 @@ SLOW = [
     "pods",
     "queue",
     "relay",
+    "shelves",
     "snapshots",
 ]
 PATHS = {
