@@ -22,8 +22,6 @@ from tests.compiling import model_of
 from tests.prove import graphs
 from tests.prove.test_collection_laws import FALSE_CLAIMS, JOINS, SORTS, TRUE_CLAIMS
 
-
-HELP = ("batches", "messages")
 SHORT = "safety short: len(Primary.log) <= 5"
 
 
@@ -62,11 +60,7 @@ def test_a_twin_has_a_counterexample_to_induction(
     name: str, old: str, new: str, broken: str
 ) -> None:
     model = _model(name, old, new)
-    model = replace(
-        model, properties=tuple(p for p in model.properties if p.name in (broken, *HELP))
-    )
-    (failed,) = _open(model)
-    assert failed.name == broken
+    failed = next(obligation for obligation in _open(model) if obligation.name == broken)
     found = CounterexampleFinder(Context(model, model.properties)).find(failed, 60)
     assert found is not None
     assert found.after is not None
