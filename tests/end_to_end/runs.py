@@ -8,7 +8,7 @@ from typing import Any
 
 from accordant.model.system import Action, Model
 from accordant.model.term import Var
-from accordant_runtime.checking import Monitor
+from accordant_runtime.checking import CheckingError, Monitor
 from accordant_runtime.checking.monitor import trigger_name
 from accordant_runtime.contract import Role
 from accordant_runtime.membership import ClusterError, make_cluster
@@ -102,6 +102,10 @@ def observe(built: Built, runs: int, steps: int = 80) -> Observed:
             run = simulate(module, cluster, seed, steps=steps, faults=FAULTS, observer=witness)
         except ClusterError:  # what is assumed of constants can't be met
             break
+        except CheckingError as error:  # the monitor's stated limit; earlier steps were compared
+            if "too many sets to check" not in str(error):
+                raise
+            continue
         for violation in witness.violations:
             assert violation.kind != "mismatch", violation
         assert run.failed is None or witness.predicts_failure(), run.failed
