@@ -15,6 +15,7 @@ from accordant.modelcheck.scope import uniform_scopes
 from accordant.prove.assumed import work_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.solve import solve
+from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import Obligation, Proved
 from msgspec.structs import replace
 
@@ -39,6 +40,11 @@ def _open(model: Model) -> list[Obligation]:
 @pytest.mark.parametrize("name", ["mirror", "gossip", "store"])
 def test_it_is_proved(name: str) -> None:
     assert _open(_model(name)) == []
+
+
+def test_log_matching_with_batches_is_proved() -> None:
+    report = verify(_model("log_matching"), VerifyOptions(search=False))
+    assert {result.status for result in report.properties} == {"proved"}
 
 
 @pytest.mark.parametrize(
