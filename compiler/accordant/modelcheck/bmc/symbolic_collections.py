@@ -74,10 +74,8 @@ class _Entry(NamedTuple):
 def longest(model: Model) -> int:
     """Return a length that exceeds the small constants that lengths are compared with."""
     found = _LEAST
-    terms = [
-        *(u.value for u in model.initial),
-        *(c.formula for c in (*model.axioms, *model.properties)),
-    ]
+    terms = [update.value for update in model.initial]
+    terms += (*(a.formula for a in model.axioms), *(p.formula for p in model.properties))
     for action in model.actions:
         terms += (action.guard, *(update.value for update in action.updates))
         terms += (*(c.formula for c in action.contents), *(a.formula for a in action.assertions))
@@ -559,7 +557,8 @@ class SymbolicCollections:
         ground = self._ground.alike()
         symbols = [Symbol(f"column {k}", (), sort, True) for k, sort in enumerate(leaves(shape))]
         for symbol, cell in zip(symbols, row, strict=True):
-            ground.set_table(symbol, {(): cell}.__getitem__)
+            table: dict[PlaceRow, Cell] = {(): cell}
+            ground.set_table(symbol, table.__getitem__)
         return ground.closed(padded(shape, [Apply(symbol, ()) for symbol in symbols]))
 
     def unknowns(self, sort: Sort, cell: Cell) -> list[Node]:
