@@ -595,7 +595,7 @@ def headroom(model: Model, following: Symbol) -> int:
     """Return how many values of a counter one step may count on to, 1 at least.
 
     Each is a parameter of its action, or a variable of a loop, to which the guard or an update
-    leads by the symbol `following`.
+    leads by the symbol `following`; or it is picked above a bound.
     """
 
     def steps(term: Term) -> set[Term]:
@@ -607,7 +607,8 @@ def headroom(model: Model, following: Symbol) -> int:
     found = [1]
     for action in model.actions:
         terms = (action.guard, *(c.formula for c in action.contents))
-        found.append(len({last for term in terms for last in steps(term)}))
+        picks = {variable for variable in action.fresh if variable.sort == following.arguments[0]}
+        found.append(len(picks.union(*map(steps, terms))))
     return max(found)
 
 

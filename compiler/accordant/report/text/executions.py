@@ -101,7 +101,13 @@ def describe_step(painter: Painter, step: Step) -> StepText:
             shapes: list[Flat | None] = [f.shape for f in layout.fields]
             what = "on request " + call(name, fields(parameters, shapes))
         case TimedOut(timer=name, fields=parameters):
-            what = "on timeout " + call(name, fields(parameters, [None] * len(parameters)))
+            timers = (
+                t for t in painter.model.timers if (t.name, t.role.name) == (name, action.role)
+            )
+            shapes = [shape for timer in timers for shape in timer.fields]
+            what = "on timeout " + call(
+                name, fields(parameters, shapes or [None] * len(parameters))
+            )
         case Started():
             what = "on start"
         case Recovered():
