@@ -4,6 +4,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.model.forms import instantiate, numbered, rename
@@ -106,3 +107,18 @@ def test_the_grounding_agrees_with_the_evaluator(term: Term) -> None:
             assert evaluate(closed, state.solution(), {}) is wanted
             outcomes.add(wanted)
     assert outcomes == ({True} if term in TRUE_CLAIMS.values() else {True, False})
+
+
+def test_a_cached_proof_does_not_outlive_the_shape_of_an_element(tmp_path: Path) -> None:
+    def outcome(fields: str) -> object:
+        model = model_of(f"""protocol P
+record Entry({fields})
+request Go(xs: list Entry, ys: list Entry)
+role R single:
+    on request Go(xs, ys) when len(xs) = 1 and len(ys) = 1 and xs[0].a = ys[0].a:
+        assert xs = ys
+""")
+        return solve(work_of(model, ()), effort="glance", cache=Cache(tmp_path))[-1].outcome
+
+    assert [outcome("a: int"), outcome("a: int")] == [Proved("solver"), Proved("cache")]
+    assert not isinstance(outcome("a: int, b: int"), Proved)

@@ -21,7 +21,8 @@ from typing import TYPE_CHECKING, Final, TypeAlias, Union
 from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Crew, Job, Lost, Piece
 
-from accordant.cache import Cache
+from accordant.cache import Cache, key_of
+from accordant.model.sorts import ListSort, MapSort
 from accordant.prove.obligations import Obligations, Task, total_digest
 from accordant.verdict import Obligation, Proved, Unknown
 
@@ -105,6 +106,7 @@ def solve(
     axioms = frozenset(axiom.digest for axiom in work.axioms)
     properties = frozenset(property_.digest for property_ in work.properties)
     total = frozenset(total_digest(symbol) for symbol in work.total)
+    shapes = _shapes(work)
 
     def record(index: int, answer: Answer) -> None:
         answers[index] = answer
@@ -113,14 +115,14 @@ def solve(
 
     for index, task in enumerate(work.tasks):
         hypotheses = axioms | properties | total if task.inductive else axioms | total
-        core = cache.find(task.digest, hypotheses) if cache is not None else None
+        core = cache.find(task.digest + shapes, hypotheses) if cache is not None else None
         if core is None:
             open_tasks.append(index)
         else:
             record(index, Answer(task, Proved("cache"), _named(core, names), 0.0))
 
     def near(index: int) -> tuple[frozenset[str], ...]:
-        return cache.near(work.tasks[index].digest) if cache is not None else ()
+        return cache.near(work.tasks[index].digest + shapes) if cache is not None else ()
 
     failed: set[str] = set()
 
@@ -135,7 +137,7 @@ def solve(
             if fails_once and finding.status != "unsat":
                 failed.add(task.obligation.name)
             if finding.status == "unsat" and cache is not None:
-                cache.store(task.digest, finding.core)
+                cache.store(task.digest + shapes, finding.core)
             record(index, _answer(task, finding, names))
             if first_failure and finding.status != "unsat":
                 break
@@ -143,6 +145,15 @@ def solve(
         if index not in answers:
             answers[index] = Answer(work.tasks[index], NOT_ASKED, (), 0.0)
     return [answers[index] for index in range(len(work.tasks))]
+
+
+def _shapes(work: Obligations) -> str:
+    """Return the part of a cache key for the columns of lists and maps.
+
+    Their laws depend on these, and are neither among a task's formulas nor in its core.
+    """
+    declared = frozenset(d for d in work.model.sorts if isinstance(d, ListSort | MapSort))
+    return key_of(declared) if declared else ""
 
 
 def _names(work: Obligations) -> dict[str, str]:
