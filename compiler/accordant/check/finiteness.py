@@ -95,7 +95,16 @@ def check_finiteness(protocol: checked.Protocol, diagnostics: Diagnostics) -> No
 
 
 def _check_initial(variable: checked.Variable, diagnostics: Diagnostics) -> None:
-    """Report a map that would begin as a relation with a row for every integer."""
+    """Report an index that may raise, and a relation with a row for every integer."""
+    for part in () if variable.initial is None else walk.everything(variable.initial):
+        if isinstance(part, checked.Element) and not _is_in_range(part):
+            diagnostics.error(
+                Code.BAD_INITIAL_VALUE,
+                "an index in an initial value must be a constant within a list literal",
+                variable.span,
+                "write the element itself, or assign the variable in `on start`",
+            )
+            break
     if variable.initial is not None and _has_integer_keys(variable.type):
         for part in _rows(variable.initial):
             diagnostics.error(
@@ -104,6 +113,16 @@ def _check_initial(variable: checked.Variable, diagnostics: Diagnostics) -> None
                 part.span,
                 "store the opposite, so that entries begin as `false`, `none` or `{}`",
             )
+
+
+def _is_in_range(node: checked.Element) -> bool:
+    whole = node.list
+    while isinstance(whole, checked.Call):
+        whole = whole.value
+    if not isinstance(whole, checked.ListValue):
+        return False
+    index = len(whole.elements) - node.from_end if node.from_end else constant(node.index)
+    return index is not None and 0 <= index < len(whole.elements)
 
 
 def _rows(value: checked.Expression) -> Iterator[checked.Expression]:
@@ -121,10 +140,39 @@ def _is_unbounded(type_: Type) -> bool:
 
 
 def _needs_guard(type_: Type) -> bool:
-    """Whether a quantifier needs a guard. Sets of flat values have a sort of their own."""
-    if isinstance(type_, SetType) and is_flat(type_.element):
-        return False
     return has_integer(type_) or has_collection(type_)
+
+
+def _is_flat_set(type_: Type) -> bool:
+    return isinstance(type_, SetType) and is_flat(type_.element)
+
+
+def is_nested_set(binding: checked.Binding, body: checked.Expression) -> bool:
+    """Whether a quantified set of flat values is used as a part of another value.
+
+    It then needs a guard, like a list. Otherwise it ranges over a sort of its own.
+    """
+    if not _is_flat_set(binding.type):
+        return False
+    inner = _contents(body)
+    match body:
+        case checked.CallDefinition():
+            return is_nested_set(binding, walk.expanded(body))
+        case checked.TupleValue(parts=parts) | checked.RecordValue(parts=parts):
+            inner = parts
+        case checked.Compare(left=left, right=right) if _is_part(left) or _is_part(right):
+            inner = (left, right)
+        case _:
+            pass
+    return any(isinstance(x, checked.Local) and x.binding == binding for x in inner) or any(
+        is_nested_set(binding, part) for part in walk.parts(body)
+    )
+
+
+def _is_part(node: checked.Expression) -> bool:
+    """Whether an expression reads a part of a value, and not an entry of a map variable."""
+    parts = checked.Element | checked.FieldOf | checked.Content | checked.Lookup
+    return isinstance(node, parts) and variable_of(node) is None
 
 
 def _numbers(bindings: Iterable[checked.Binding]) -> _Names:
@@ -184,7 +232,8 @@ class _Analysis:
                     "`{x: T where sent M(x)}`",
                 )
             case checked.Quantified(bindings=bindings, body=body):
-                self._guarded(bindings, body, node.kind == "exists")
+                own = (b for b in bindings if not _is_flat_set(b.type) or is_nested_set(b, body))
+                self._guarded(tuple(own), body, node.kind == "exists")
             case checked.Comprehension(bindings=bindings, condition=condition):
                 self._guarded(bindings, condition, True)
             case checked.Compare(left=left, right=right) if (
@@ -363,6 +412,8 @@ class _Analysis:
                 return _outside(free, inner, self._given(node.body, truth, free | inner))
             case checked.QuantifiedIn() if truth == (node.kind == "exists"):
                 return self._witnessed(node, truth, free)
+            case checked.Call() | checked.CallDefinition() if not truth and _passes_index(node):
+                return free
             case checked.Call(value=value):
                 return self._given(value, truth, free)
             case checked.CallDefinition():
@@ -375,7 +426,7 @@ class _Analysis:
     def _atom(self, node: checked.Expression, free: _Names) -> _Names:
         """Return what stays free if a condition without connectives is true."""
         match node:
-            case checked.IsPrefix() if self._has_few_values(node.right, free):
+            case checked.IsPrefix() if self._is_fixed(node.right, free):
                 return free - self._named(node.left)
             case checked.Member():
                 return self._in(node.element, node.set, free)
@@ -417,9 +468,9 @@ class _Analysis:
             ):
                 ascending = node.operator.startswith("<") == truth
                 small, large = (node.left, node.right) if ascending else (node.right, node.left)
-                if self._has_few_values(small, free):
+                if self._is_fixed(small, free):
                     lower |= self._shifted(large, free)
-                if self._has_few_values(large, free):
+                if self._is_fixed(large, free):
                     upper |= self._shifted(small, free)
                 chained += product(self._shifted(small, free), self._shifted(large, free))
         for _ in chained:
@@ -430,21 +481,21 @@ class _Analysis:
     def _shifted(self, node: checked.Expression, free: _Names) -> _Names:
         """Return the variable `i` of `i`, `i + e`, `e + i` or `i - e`, where `e` has few values."""
         if isinstance(node, checked.Arithmetic) and node.operator in ("+", "-"):
-            if self._has_few_values(node.right, free):
+            if self._is_fixed(node.right, free):
                 return self._shifted(node.left, free)
-            if node.operator == "+" and self._has_few_values(node.left, free):
+            if node.operator == "+" and self._is_fixed(node.left, free):
                 return self._shifted(node.right, free)
         return self._named(node)
 
     def _indexed(self, atom: checked.Expression, free: _Names) -> _Names:
         """Return what stays free if an atom holds, and so has its indexes in range."""
-        if isinstance(atom, checked.Element) and self._has_few_values(atom.list, free):
-            free -= self._shifted(atom.index, free)
         if not isinstance(
             atom, (*_BUILDERS, checked.Conditional, checked.Quantified, checked.QuantifiedIn)
         ):
             for part in (atom.value,) if isinstance(atom, checked.Call) else walk.parts(atom):
                 free = free if part.type == BOOL else self._indexed(part, free)
+        if isinstance(atom, checked.Element) and self._is_fixed(atom.list, free):
+            free -= self._shifted(atom.index, free)
         return free
 
     def _witnessed(self, node: checked.QuantifiedIn, truth: bool, free: _Names) -> _Names:
@@ -465,7 +516,7 @@ class _Analysis:
             for side, other in ((left, right), (right, left)):
                 if isinstance(other, checked.SomeValue):
                     free = self._nonzero(side, free)
-                if self._has_few_values(other, free):
+                if self._gives(other, side, free):
                     free -= self._named(side)
         a, b = constant(left) or 0, constant(right) or 0
         holds = {"=": a == b, "!=": a != b, "<": a < b, "<=": a <= b, ">": a > b, ">=": a >= b}
@@ -477,9 +528,24 @@ class _Analysis:
 
     def _in(self, element: checked.Expression, set_: checked.Expression, free: _Names) -> _Names:
         free = self._nonzero(set_, free)
-        if self.is_infinite(set_) or not self._has_few_values(set_, free):
+        if self.is_infinite(set_) or not self._gives(set_, element, free):
             return free
         return free - self._named(element)
+
+    def _gives(self, source: checked.Expression, target: checked.Expression, free: _Names) -> bool:
+        """Whether equality with `source`, or membership in it, restricts `target`.
+
+        A comparison of flat values may mention its variable twice, as `m[k] = k` does.
+        """
+        if _has_list(source) or has_collection(target.type):
+            return self._is_fixed(source, free)
+        return self._has_few_values(source, free)
+
+    def _is_fixed(self, node: checked.Expression, free: _Names) -> bool:
+        """Whether an expression has few values, known before those of any unguarded variable."""
+        bindings = (x.binding for x in walk.everything(node) if isinstance(x, checked.Local))
+        waiting = _numbers(b for b in bindings if _needs_guard(b.type)) & free
+        return waiting <= _bound_in(node) and self._has_few_values(node, free)
 
     def _has_few_values(self, node: checked.Expression, free: _Names) -> bool:
         """Whether an expression takes finitely many values while the `free` variables vary."""
@@ -518,6 +584,8 @@ def _conjuncts(node: checked.Expression, truth: bool) -> Iterator[_Literal]:
     match node:
         case checked.Not():
             yield from _conjuncts(node.operand, not truth)
+        case checked.Call() | checked.CallDefinition() if not truth and _passes_index(node):
+            yield node, truth
         case checked.Call():
             yield from _conjuncts(node.value, truth)
         case checked.CallDefinition():
@@ -531,6 +599,16 @@ def _conjuncts(node: checked.Expression, truth: bool) -> Iterator[_Literal]:
 
 def _has_index(node: checked.Expression) -> bool:
     return any(isinstance(part, checked.Element) for part in walk.everything(node))
+
+
+def _passes_index(call: checked.Call | checked.CallDefinition) -> bool:
+    """Whether a call may be false because an index in an argument is out of range."""
+    return any(map(_has_index, call.arguments))
+
+
+def _has_list(node: checked.Expression) -> bool:
+    parts = walk.everything(node)
+    return any(isinstance(x, checked.Interval) or isinstance(x.type, ListType) for x in parts)
 
 
 def _bound_in(node: checked.Expression) -> _Names:

@@ -78,7 +78,7 @@ def contributes(body: Term) -> Term:
             return disjunction(map(conjunction, cases))
         case Arithmetic(operator="+" | "-") | Operation(operator="+"):
             return disjunction(map(contributes, children(body)))
-        case Arithmetic(left=left):
+        case Arithmetic(left=left) | Operation(operator="length" | "slice", arguments=(left, *_)):
             return contributes(left)
     if body == ZERO or is_empty(body):
         return FALSE
@@ -152,6 +152,9 @@ class _Search:
             rest = choices[number + 1 :] if len(choices) <= _CROSSED else []
             for case in cases:
                 yield from self.spans((case,), literals, rest)
+        for case in (case for literal in more for case in _inside(literal)):
+            if _compares(self._variable, case):
+                yield from self.spans((case,), literals, [])
 
     def between(self, literals: list[Term], choices: list[_Cases]) -> list[Span] | None:
         """Return the spans that the literals give; None if the variable has another guard."""
@@ -255,6 +258,17 @@ def _flattened(formulas: Iterable[Term]) -> tuple[list[Term], list[_Cases]]:
             case _:
                 literals.append(term)
     return literals, choices
+
+
+def _inside(literal: Term) -> _Cases:
+    """Return the conditions inside an atom's terms, as in `(1 if 0 <= i < n else 0) != 0`.
+
+    Such an atom guards a variable if it fails where these terms are 0 or empty.
+    """
+    atom = literal.operand if isinstance(literal, Not) else literal
+    if not isinstance(atom, Equal | AtMost | Operation):
+        return ()
+    return tuple(contributes(term) for term in children(atom) if type(term) is not Apply)
 
 
 def _conflict(literals: list[Term], others: list[Term]) -> bool:

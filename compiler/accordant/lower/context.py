@@ -78,6 +78,7 @@ class Context(ABC):
         self.executes = False
         self.reached: tuple[Term, ...] = ()  # conditions under which code evaluates this operand
         self.needs: list[Need] = []
+        self.guarded: list[SymbolicValue] = []  # see `note_guarded`
 
     @abstractmethod
     def value(self, expression: checked.Expression) -> SymbolicValue:
@@ -207,6 +208,21 @@ class Context(ABC):
         self.locals[binding.number] = self.of_columns(binding.type, columns)
         return columns
 
+    def note_guarded(self, *bindings: checked.Binding) -> None:
+        """Note names that range over their types, so that an equation may have to guard them."""
+        for binding in bindings:
+            type_ = binding.type
+            if not types.is_flat(type_) and (
+                types.has_collection(type_) or types.has_integer(type_)
+            ):
+                self.guarded.append(self.locals[binding.number])
+
+    def holds_guarded(self, value: SymbolicValue) -> bool:
+        """Whether a value is such a name, or a tuple or record with one in it."""
+        return any(value is bound for bound in self.guarded) or (
+            isinstance(value, Parts) and any(map(self.holds_guarded, value.parts))
+        )
+
     def bind_pattern(self, pattern: checked.Pattern, value: SymbolicValue) -> None:
         """Bind the names of a pattern to the parts of a value."""
         match pattern:
@@ -316,6 +332,8 @@ class Context(ABC):
         row = self.names.for_shape(shape, one.binding.name)
         inside = padded(shape, row) if one.domain is None else self.contains(one.domain, row)
         self.bind_each(one, self.unpack(shape, row))
+        if one.domain is None:
+            self.note_guarded(one.binding)
         return row, inside
 
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import assert_never
 
 from accordant.check import checked, types, walk
+from accordant.check.finiteness import is_nested_set
 from accordant.lower import values
 from accordant.lower.context import Context, has_index
 from accordant.lower.counters import Distances
@@ -43,14 +44,12 @@ from accordant.model.term import (
     Apply,
     Element,
     Number,
-    Operation,
     Sort,
     Term,
     Truth,
     Var,
     arithmetic,
     at_most,
-    children,
     conjunction,
     disjunction,
     equal,
@@ -60,7 +59,6 @@ from accordant.model.term import (
     implication,
     ite,
     negation,
-    subterms,
     summation,
 )
 
@@ -90,7 +88,6 @@ class Scope(Context):
         self.before: Mapping[tuple[str, str], SymbolicValue] = {} if before is None else before
         self.records: list[Recorded] = []
         self._positive = True  # the polarity; it only chooses between equivalent forms
-        self._quantified: list[SymbolicValue] = []  # see `_same`
 
     # --- terms ---------------------------------------------------------------------------
 
@@ -273,7 +270,7 @@ class Scope(Context):
     def snapshot(self) -> Scope:
         """Return a scope that goes on seeing what this one sees now."""
         scope = Scope(self.storage, self.names, self.node, dict(self.own), self.before)
-        scope.records = list(self.records)
+        scope.records, scope.guarded = list(self.records), self.guarded
         scope.locals, scope.executes = dict(self.locals), self.executes
         return scope
 
@@ -284,41 +281,25 @@ class Scope(Context):
         type_ = binding.type
         shape = self.shapes.of(type_) if nested else self.shapes.alone(type_)
         columns = self.bind_shaped(binding, shape)
-        infinite = types.has_collection(type_) or types.has_integer(type_)
-        if infinite and not types.is_flat(type_) and (nested or not has_set_sort(type_)):
-            self._quantified.append(self.locals[binding.number])
+        if nested or not has_set_sort(type_):
+            self.note_guarded(binding)
         return columns, padded(shape, columns)
 
     def _quantifier(self, node: checked.Quantified) -> Term:
         """Lower a quantifier over types.
 
         A variable for a set ranges over the `SetSort`, unless the set goes into another value,
-        which needs the `MapSort`. That shows only when the body is lowered.
+        which needs the `MapSort`.
         """
-        sets = {b for b in node.bindings if Sort(f"nested {b.type}") in self.shapes.sorts}
-        formula, columns = self._quantified_as(node, sets)
-        packed = {
-            argument
-            for term in (subterms(formula) if sets else ())
-            for argument in children(term)[_is_membership(term) :]
-        }
-        nested = {binding for binding in sets if columns[binding][0] in packed}
-        return formula if nested == sets else self._quantified_as(node, nested)[0]
-
-    def _quantified_as(
-        self, node: checked.Quantified, nested: set[checked.Binding]
-    ) -> tuple[Term, dict[checked.Binding, tuple[Var, ...]]]:
         with self.binding():
-            bound = {b: self.bind_quantified(b, b in nested) for b in node.bindings}
-            variables = [variable for columns, _ in bound.values() for variable in columns]
-            valid = conjunction((self._met(variables), *(holds for _, holds in bound.values())))
+            bound = [self.bind_quantified(b, is_nested_set(b, node.body)) for b in node.bindings]
+            variables = [variable for columns, _ in bound for variable in columns]
+            valid = conjunction((self._met(variables), *(holds for _, holds in bound)))
             with self.given(valid, variables):
                 inner = self.formula(node.body)
         if node.kind == "forall":
-            formula = forall(variables, implication(valid, inner))
-        else:
-            formula = exists(variables, conjunction((valid, inner)))
-        return formula, {binding: columns for binding, (columns, _) in bound.items()}
+            return forall(variables, implication(valid, inner))
+        return exists(variables, conjunction((valid, inner)))
 
     def _size(self, container: checked.Expression) -> Term:
         if isinstance(container, checked.Interval):
@@ -385,7 +366,7 @@ class Scope(Context):
                 return self.is_neighbour(of, self.term(of.subject), self.term(other))
             case _:
                 sides = self.value(left), self.value(right)
-        if any(side is bound for side in sides for bound in self._quantified):
+        if any(map(self.holds_guarded, sides)):
             # The equation may be the variable's guard, so it has to give each column.
             shape = self.shapes.of(left.type)
             return values.all_equal(*(flatten(self.pack(shape, side)) for side in sides))
@@ -452,6 +433,7 @@ class Scope(Context):
 
         def contains(row: Columns) -> Term:
             variables = scope.bind_fresh(expression.bindings)
+            scope.note_guarded(*expression.bindings)
             equations = [equal(v, column) for v, column in zip(variables, row, strict=True)]
             condition = scope.formula(expression.condition)
             valid = conjunction((scope._met(variables), padded(shape, variables)))
@@ -474,7 +456,3 @@ class Scope(Context):
         sender = None if expression.sender is None else self.term(expression.sender)
         receiver = None if expression.receiver is None else self.term(expression.receiver)
         return recorded(layout, sender, receiver, fields, self.names, self.records, self._positive)
-
-
-def _is_membership(term: Term) -> bool:
-    return isinstance(term, Operation) and term.operator in ("contains", "length")

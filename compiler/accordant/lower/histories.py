@@ -17,10 +17,12 @@ from accordant.lower.values import (
     flatten,
 )
 from accordant.model.layout import FieldLayout, Flat, Leaf, Product, SignatureLayout, leaves
+from accordant.model.operations import empty, entry, joined
 from accordant.model.substitute import exists_conjunction
 from accordant.model.term import (
     BOOL,
     Apply,
+    Operation,
     Sort,
     Symbol,
     Term,
@@ -33,7 +35,9 @@ from accordant.model.term import (
     exists,
     forall,
     implication,
+    ite,
     negation,
+    subterms,
 )
 
 _INLINE_FLAGS = 6
@@ -46,6 +50,23 @@ class Recorded:
 
     symbol: Symbol
     row: Callable[[Columns], Term]
+
+
+def _is_sent_set(member: Symbol, term: Term, value: SetValue, names: Names) -> Term:
+    """Return the formula that a field's column stands for the set `value`.
+
+    The history may be the guard of a variable for a nested set. An equivalent equation then gives
+    evaluators its values, while the solver can keep to the elements.
+    """
+    same = values.is_set(member, term, value, names)
+    if not any(isinstance(part, Operation) for part in subterms(same)):
+        return same
+    row = names.for_shape(value.shape)
+    whole = values.packed_set(value.contains(row), row)
+    if not isinstance(whole, Var):
+        return same
+    entries = ite(Apply(member, (*row, term)), entry(whole.sort, row), empty(whole.sort))
+    return disjunction((same, equal(whole, joined(row, entries))))
 
 
 def recorded(
@@ -89,7 +110,7 @@ def recorded(
         for field, value in zip(layout.fields, fields, strict=True):
             if field.member is not None and isinstance(value, SetValue) and value.term is None:
                 (term,) = any_of(field.shape, field.name)
-                conjuncts.append(values.is_set(field.member, term, value, names))
+                conjuncts.append(_is_sent_set(field.member, term, value, names))
                 columns.append(term)
             elif isinstance(value, SetValue):
                 assert value.term is not None

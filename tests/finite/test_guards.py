@@ -1,0 +1,110 @@
+"""Each quantifier that the checker accepts is evaluated over all values that matter."""
+
+from __future__ import annotations
+
+import pytest
+from accordant.diagnostics import SpecError
+from accordant.finite.evaluate import evaluate
+from accordant.model.system import Model
+from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
+from accordant.modelcheck.explicit.sample import instance
+from accordant.native.engine import Stop
+from accordant.prove.assumed import work_of
+from accordant.prove.solve import solve
+from accordant.verdict import Proved
+
+from tests.compiling import model_of
+
+HEAD = """protocol P
+enum C: A, B
+record Box(hits: map C to int, n: int)
+request Go
+message M(s: set C)
+function nonpositive(x: int): bool = not x > 0
+definition small(x: int): not x > 0
+"""
+
+
+def model(variables: str, formula: str, code: str = "send M({A}) to self") -> Model:
+    declared = "".join(f"    durable {line}\n" for line in variables.split("; "))
+    role = f"role R single:\n{declared}    on request Go: {code}\n    on M(_): pass\n"
+    return model_of(f"{HEAD}{role}safety p: {formula}\n")
+
+
+XS, BOX, SETS = "xs: list int = [3, 4]", "box: Box = Box({A: 3}, 1)", "ss: set set C = {{A}}"
+
+
+@pytest.mark.parametrize(
+    ("variables", "formula"),
+    [
+        (XS, "forall k: int: (1 if 20 < k < 30 else 0) = 0"),
+        (XS, "forall k: int: sum(1 for j in R.xs where j * 9 < k < j * 9 + 2) = 0"),
+        (XS, "forall k: int: len(R.xs if 20 < k < 30 else []) = 0"),
+        (XS, "forall k: int: {j: 1 for j in range(20, 30)}[k] = 0"),
+        (XS, "sum(len(R.xs if 20 < k < 30 else []) for k: int) = 0"),
+        ("xss: list list int = [[], [0, 1]]", "not (exists i, j: int: R.xss[i][j] = 1)"),
+        (BOX, "forall x: map C to int: Box(x, 1) != R.box"),
+        (BOX, "forall x: Box: (x, 1) != (R.box, 1)"),
+        (BOX, "size({x: map C to int where x = R.box.hits}) = 0"),
+        (BOX, "sum(1 for x: Box where x = R.box) = 0"),
+        (SETS, "forall s: set C: s != {B} + {A} or s = {A}"),
+    ],
+)
+def test_a_false_formula_is_false(variables: str, formula: str) -> None:
+    found = model(variables, formula)
+    start = instance(found)
+    assert not evaluate(found.properties[0].formula, start, {})
+    assert EvaluatedVisit(found, start).run(30)[0] == Stop.BROKEN
+
+
+@pytest.mark.parametrize("visit", [EvaluatedVisit, NativeVisit])
+@pytest.mark.parametrize(
+    "formula",
+    [
+        "forall s: set C: sent M(s) implies s in R.ss",
+        "sum(size(s) for s: set C where sent M(s)) = 0",
+    ],
+)
+def test_a_history_guards_a_nested_set(formula: str, visit: type[EvaluatedVisit]) -> None:
+    found = model(SETS, formula, "send M({B}) to self")
+    assert visit(found, instance(found)).run(30)[0] == Stop.BROKEN
+
+
+def test_such_a_guard_can_be_proved() -> None:
+    found = model(SETS, "{A} in R.ss and (forall s: set C: sent M(s) implies s in R.ss)")
+    assert all(isinstance(a.outcome, Proved) for a in solve(work_of(found, ())))
+
+
+@pytest.mark.parametrize(
+    "formula",
+    [
+        # The call is false wherever the index is out of range.
+        "forall i: int: nonpositive(R.xs[i])",
+        "forall i: int: small(R.xs[i])",
+        "forall i: int: small(R.xs[i]) or R.xs = []",
+        # The guard depends on its own variable.
+        "exists i: int: 0 <= i < R.m[i]",
+        "exists i: int: 0 <= i < (9 if i > 2 else 1)",
+        "exists i: int: i in range(R.m[i])",
+        "exists i: int: i in (R.xs if i > 3 else [])",
+        "exists i: int: R.lists[i][i] = 4",
+        "exists x: list int: x = R.lists[len(x)]",
+        "exists x: list int: is_prefix(x, R.lists[len(x)])",
+        # A set inside another value is like a list.
+        "forall s: set C: s = {} or s in R.ss",
+        "forall s: set C: [s] = [{A}]",
+        "2 in {size(s) for s: set C}",
+    ],
+)
+def test_what_cannot_be_evaluated_is_refused(formula: str) -> None:
+    with pytest.raises(SpecError) as raised:
+        model(f"{XS}; {SETS}; m: map int to int = 9; lists: map int to list int = [3, 4]", formula)
+    assert {d.code.value for d in raised.value.diagnostics if d.code.value[0] == "E"} == {"E326"}
+
+
+@pytest.mark.parametrize("value", ["[1, 2][2]", "[1, 2][-3]", "([1] + [])[1]"])
+def test_an_initial_value_does_not_raise(value: str) -> None:
+    assert model("x: int = [1, 2][1] + [1, 2][-2]", "true")
+    with pytest.raises(SpecError) as raised:
+        model(f"x: int = {value}", "true")
+    assert any("index in an initial value" in d.message for d in raised.value.diagnostics)
