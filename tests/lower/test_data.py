@@ -13,6 +13,7 @@ HEAD = """protocol P
 request Go(i: int, xs: list int, s: set int)
 output Out(x: int)
 ghost seen: int
+ask flag: bool
 function either(use: bool, x: int): int = x if use else 0
 role Node:
     m: map int to int
@@ -64,6 +65,8 @@ def test_what_is_evaluated_before_a_decision_is_checked_though_the_step_is_refus
         " when s != {}: output Out(max(s, key=lambda k: xs[k]))",
         ": clear m[k] where k >= 0 and xs[k] = 0",
         ": seen := xs[0]",
+        ":\n        if ask flag and xs[0] > 0: seen := 1",
+        ":\n        if xs[0] > 0: pass\n        elif ask flag: pass",
         ": assert not xs[0] = 1 or i = i",
     ],
 )

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.check import checked
+from accordant.check import checked, walk
 from accordant.diagnostics import Span
 from accordant.model.system import Action, Assertion, Content, Received, Requested, TimedOut
 from accordant.model.term import (
@@ -152,6 +152,9 @@ def is_ghost(statement: checked.Statement) -> bool:
 
 
 def has_code(branches: Sequence[checked.Branch], otherwise: Sequence[checked.Statement]) -> bool:
-    """Whether code evaluates the first condition of an `if`."""
+    """Whether code evaluates the first condition of an `if`. It never drops a question."""
+    parts = (part for branch in branches for part in walk.everything(branch.condition))
+    if any(isinstance(part, checked.AskValue) for part in parts):
+        return True
     blocks = (*(branch.body for branch in branches), otherwise)
     return not all(is_ghost(statement) for block in blocks for statement in block)
