@@ -52,6 +52,7 @@ class IntegerCircuit(Circuit):
         self.assignment = Assignment(frozenset(), {})
         self._solver = z3.SimpleSolver(ctx=z3.Context())
         self._context = self._solver.ctx.ref()
+        self._kept = z3.AstVector(ctx=self._solver.ctx)
         self._bool, self._int = z3.BoolSort(self._solver.ctx), z3.IntSort(self._solver.ctx)
         self._formulas: dict[Literal, Any] = {}
         self._terms: list[Any] = []  # by node
@@ -191,7 +192,11 @@ class IntegerCircuit(Circuit):
         return self._keep(z3.Z3_mk_const(self._context, symbol, sort.ast))
 
     def _keep(self, term: Any) -> Any:
-        z3.Z3_inc_ref(self._context, term)
+        """Keep a term alive until the vector is freed.
+
+        A reference that is never released makes the deletion of the context take quadratic time.
+        """
+        z3.Z3_ast_vector_push(self._context, self._kept.vector, term)
         return term
 
     # --- solving ------------------------------------------------------------------------------
