@@ -69,7 +69,7 @@ class ExploreResult(Result):
 
     @property
     def counterexample(self) -> Execution | None:
-        """A shortest execution that violates a claim."""
+        """An execution that violates a claim: a shortest one, unless a random search found it."""
         return Execution.of(self.data["execution"])
 
 

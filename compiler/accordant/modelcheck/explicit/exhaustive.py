@@ -2,26 +2,30 @@
 
 from __future__ import annotations
 
+import dataclasses
+import math
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from itertools import product
+from itertools import chain, islice, product
 from pathlib import Path
 from typing import Literal, TypeAlias, assert_never
 
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, limited
+from accordant.finite.priority import Rivals
 from accordant.finite.rigid import all_sets
 from accordant.finite.structure import Structure, Value
 from accordant.model.layout import leaves
-from accordant.model.sorts import SetSort
+from accordant.model.sorts import ListSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import INT, Sort
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.instance import owners, small_sets
+from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.scope import (
     Scope,
     Sizes,
@@ -38,6 +42,9 @@ _SETS = 256
 
 _GREATEST = Sizes(role=6, opaque=3, ordered=8, integer=6, length=6)
 """How far instances grow that nobody asked for."""
+
+_PROBING = 60.0
+"""Without a time limit, instances are probed as if there were this one."""
 
 _SLICE = 0.25
 """Seconds between two looks at how far a visit is."""
@@ -68,7 +75,8 @@ Ending: TypeAlias = Literal["done", "broken", "time", "memory", "disk", "interru
 class Exploration:
     """What was visited, and why it ended.
 
-    `found`: a shortest execution that breaks a claim. `unsure`: claims of which nothing is known,
+    `found`: an execution that breaks a claim; its bound says if it is a shortest one.
+    `unsure`: claims of which nothing is known,
     since they are broken in instances only for lack of further values. `native`: whether the
     native engine did it; else `without` says why not. `saved`: whether it can go on.
     """
@@ -167,13 +175,111 @@ def explore(
 
     An interrupt ends it, and what it has found out is returned.
     """
-    until = None if options.seconds is None else time.monotonic() + options.seconds
-    seen: list[Seen] = []
-    for scope in instances(model, options.sizes):
-        seen.append(look(model, scope, options, until, partial(watch, scope)))
-        if not seen[-1].visited.complete:
-            break
-    return summary(seen)
+    schedule = Schedule(model, options)
+    for turn in schedule.turns():
+        schedule.record(turn, turn.take(model, options, partial(watch, turn.scope)))
+    return schedule.summary()
+
+
+@dataclass(frozen=True, slots=True)
+class Turn:
+    """Some `seconds` for the instance of a `number`. A probe searches for `probe` of them."""
+
+    number: int
+    scope: Scope
+    seconds: float
+    probe: float | None = None
+
+    def take(
+        self,
+        model: Model,
+        options: ExploreOptions,
+        watch: Callable[[Progress], None] = lambda progress: None,
+    ) -> Seen:
+        """Search the instance. A probe writes no checkpoint, and ends with random executions."""
+        until = None if self.seconds == math.inf else time.monotonic() + self.seconds
+        if self.probe is None:
+            return look(model, self.scope, options, until, watch)
+        deadline, unsaved = Deadline(self.seconds), dataclasses.replace(options, saved=None)
+        seen = look(model, self.scope, unsaved, until, watch, self.probe)
+        if seen.ending in ("done", "broken", "interrupted"):
+            return seen
+        seconds = min(self.probe, deadline.remaining)
+        try:
+            found = limited(seconds, partial(_walked, model, self.scope, options.claims, seconds))
+        except OutOfTime:
+            return seen
+        except KeyboardInterrupt:
+            return dataclasses.replace(seen, ending="interrupted")
+        return seen if found is None else dataclasses.replace(seen, ending="broken", found=found)
+
+
+def _walked(
+    model: Model, scope: Scope, claims: Collection[str] | None, seconds: float
+) -> Reachable | None:
+    """Return a random execution that breaks a claim and respects the priority of handlers.
+
+    A list as input has so many values that a breadth-first search gets only a few steps deep.
+    """
+    rivals = Rivals(model)
+    for found in Walks(model, [scope]).violations(claims, seconds):
+        steps = zip(found.trace.states, found.trace.steps, strict=False)
+        if not any(rivals.take(state, step.action, step.arguments) for state, step in steps):
+            return found
+    return None
+
+
+class Schedule:
+    """Divides the time among instances, and collects their results.
+
+    Each instance is searched to its end, the smallest first. With lists even the smallest is often
+    too large for that, so the first half of the time goes to short probes of one after the other.
+    """
+
+    def __init__(self, model: Model, options: ExploreOptions) -> None:
+        self.seen: dict[int, Seen] = {}
+        self._model, self._options = model, options
+        self._deadline = Deadline(options.seconds)
+        self._stopped = False
+
+    def turns(self) -> Iterator[Turn]:
+        """Yield turns until a recorded result ends the search."""
+        if self._model.sorts_of(ListSort) and not self._options.resume:
+            yield from self._probes()
+        for number, scope in enumerate(instances(self._model, self._options.sizes)):
+            if self._stopped:
+                return
+            if number not in self.seen or not self.seen[number].visited.complete:
+                yield Turn(number, scope, self._deadline.remaining)
+
+    def _probes(self) -> Iterator[Turn]:
+        seconds = _PROBING if self._options.seconds is None else self._options.seconds
+        last_start, end = self._deadline.within(seconds / 2), self._deadline.within(seconds * 0.8)
+        scopes = instances(self._model, self._options.sizes)
+        first = [*islice(scopes, 2)]
+        for number, scope in enumerate(chain(first, scopes)) if len(first) > 1 else ():
+            if self._stopped or last_start.remaining <= 0:
+                return
+            # More time buys both longer probes and more of them.
+            yield Turn(number, scope, end.remaining, math.sqrt(seconds) / 6)
+
+    def record(self, turn: Turn, seen: Seen) -> None:
+        """Note a result. Of two unfinished searches of an instance, the larger counts."""
+        if seen.ending in ("broken", "interrupted") or (
+            turn.probe is None and seen.ending != "done"
+        ):
+            self._stopped = True
+        old = self.seen.get(turn.number)
+        if old is not None and seen.ending not in ("done", "broken"):
+            if old.ending in ("done", "broken") or turn.probe is not None:
+                return
+            if old.visited.states > seen.visited.states:
+                seen = dataclasses.replace(seen, visited=old.visited, unsure=old.unsure)
+        self.seen[turn.number] = seen
+
+    def summary(self, ending: Ending = "done") -> Exploration:
+        """Return the results so far; see `summary`."""
+        return summary([self.seen[number] for number in sorted(self.seen)], ending)
 
 
 def summary(seen: Sequence[Seen], ending: Ending = "done") -> Exploration:
@@ -184,10 +290,11 @@ def summary(seen: Sequence[Seen], ending: Ending = "done") -> Exploration:
     broken = next((number for number, one in enumerate(seen, 1) if one.found), len(seen))
     told = seen[:broken]
     last = told[-1] if told and told[-1].found else None
+    last = last or next((one for one in told if one.ending == "interrupted"), None)
     last = last or next((one for one in told if not one.visited.complete), None)
     return Exploration(
         tuple(one.visited for one in told),
-        ending if last is None else last.ending,
+        ending if last is None or (ending == "interrupted" and not last.found) else last.ending,
         None if last is None else last.found,
         tuple(sorted(frozenset[str]().union(*(one.unsure for one in told)))),
         next((one.without for one in told if one.without is not None), None),
@@ -201,8 +308,12 @@ def look(
     options: ExploreOptions,
     until: float | None,
     watch: Callable[[Progress], None] = lambda progress: None,
+    searching: float = math.inf,
 ) -> Seen:
-    """Visit all states of one instance, until one breaks a claim. `until`: of `time.monotonic`."""
+    """Visit all states of one instance, until one breaks a claim. `until`: of `time.monotonic`.
+
+    `searching`: the most seconds from when the first program is compiled.
+    """
     deadline = Deadline(None if until is None else until - time.monotonic())
     try:
         begun, missing = limited(deadline.remaining, partial(begin, model, scope))
@@ -221,6 +332,8 @@ def look(
             break
         if options.saved is not None and options.resume:
             visit.restore(options.saved)
+        if searching < deadline.remaining:
+            deadline, until = Deadline(searching), time.monotonic() + searching
         visit.deadline = deadline
         run = partial(_run, visit, until, watch)
         try:  # the engine keeps to its time slices, and what it has found is worth saving

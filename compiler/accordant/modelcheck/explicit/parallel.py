@@ -15,22 +15,11 @@ from accordant.modelcheck.explicit.exhaustive import (
     Ending,
     Exploration,
     ExploreOptions,
+    Schedule,
     Seen,
-    instances,
-    look,
-    summary,
+    Turn,
 )
-from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.trace_transfer import Execution, by_name, taken_again
-
-
-@dataclass(frozen=True, slots=True)
-class _Instance:
-    """An instance, its number in the order of instances, and the seconds left."""
-
-    number: int
-    scope: Scope
-    seconds: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,45 +42,42 @@ def explore_shared(
     breaks a claim counts when all before it were seen, so the smallest is told here as well.
     """
     until = math.inf if options.seconds is None else time.monotonic() + options.seconds
-    seen: dict[int, Seen] = {}
+    schedule = Schedule(model, options)
     ending: Ending = "done"
 
-    def pieces() -> Iterator[Piece[_Instance]]:
+    def pieces() -> Iterator[Piece[Turn]]:
         nonlocal ending
-        for number, scope in enumerate(instances(model, options.sizes)):
-            left = until - time.monotonic()
-            if left <= 0:
+        for turn in schedule.turns():
+            if turn.seconds <= 0:
                 ending = "time"
-            if left <= 0 or not all(one.visited.complete for one in seen.values()):
                 return
-            yield Piece(_Instance(number, scope, left))
+            yield Piece(turn)
 
     job = Job(_begin, (model, replace(options, saved=None, resume=False)))
     try:
         with closing(crew.share(job, pieces(), deadline=until)) as answers:
             for piece, answer in answers:
-                instance = piece.content
+                turn = piece.content
                 if not isinstance(answer, Lost):
                     execution = answer.execution
                     found = None if execution is None else taken_again(model, execution)
-                    seen[instance.number] = replace(answer.seen, found=found)
+                    schedule.record(turn, replace(answer.seen, found=found))
                 elif time.monotonic() >= until:
                     ending = "time"
                 else:
                     reason = answer.reason or "its process exited, possibly out of memory"
-                    raise CrewError(f"with {instance.scope.describe(model)}: {reason}")
-                watch(len(seen))
+                    raise CrewError(f"with {turn.scope.describe(model)}: {reason}")
+                watch(len(schedule.seen))
     except KeyboardInterrupt:
         ending = "interrupted"
-    return summary([seen[number] for number in sorted(seen)], ending)
+    return schedule.summary(ending)
 
 
-def _begin(setup: tuple[Model, ExploreOptions]) -> Callable[[_Instance], _Answer]:
+def _begin(setup: tuple[Model, ExploreOptions]) -> Callable[[Turn], _Answer]:
     model, options = setup
 
-    def visit(instance: _Instance) -> _Answer:
-        until = None if instance.seconds == math.inf else time.monotonic() + instance.seconds
-        seen = look(model, instance.scope, options, until)
+    def visit(turn: Turn) -> _Answer:
+        seen = turn.take(model, options)
         told = None if seen.found is None else by_name(seen.found)
         return _Answer(replace(seen, found=None), told)
 
