@@ -1,10 +1,11 @@
 """Inference for lists, maps and unions: what it proves, and that its output can be read back."""
 
+import re
 from random import Random
 
 import pytest
 from accordant.api.inferred import extended
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, limited
 from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
 from accordant.inference.atoms.vocabulary import vocabulary
@@ -35,6 +36,7 @@ SLOW = [
     "pods",
     "queue",
     "relay",
+    "retries",
     "shelves",
     "snapshots",
 ]
@@ -69,6 +71,127 @@ def test_a_follower_that_takes_any_batch_is_not_proved():
     flawed = PATHS["mirror"].read_text().replace("offset = len(log) and ", "")
     found = find(compiled(flawed).model)
     assert (found.complete, found.reason) == (False, "a random execution violates prefix")
+
+
+def mined(text):
+    model = compiled(text).model
+    templates = Templates(model)
+    states = Walks(model, smallest(model), templates.literals, 0).states(20, Deadline(None))
+    miner = Miner(Samples(templates, states, 0), Deadline(None))
+    miner.mine(PLAIN)
+    miner.mine(GUARDED)
+    return [
+        " ".join(declarations(model, [candidate.lemma], set())[-1].text.split())
+        for candidate in miner.candidates
+    ]
+
+
+QUEUE = """protocol Queue
+record Job(id: int)
+request Submit
+request Rotate
+request Run
+role Server single:
+    durable next: int
+    durable queue: list Job
+    durable running: option Job
+    on request Submit:
+        queue.append(Job(next))
+        next += 1
+    on request Rotate when queue != []: queue := queue[1:] + [queue[0]]
+    on request Run when queue != []:
+        running := some queue[0]
+        queue := queue[1:]
+"""
+
+
+def test_distinct_integers_of_elements_and_rows_are_candidates():
+    distinct = [text for text in mined(QUEUE) if re.search(r"implies \w != \w$", text)]
+    assert any(text.count("Server.queue[") == 2 for text in distinct)
+    assert any("Server.running = some" in text and "in Server.queue" in text for text in distinct)
+
+
+def test_a_value_taken_from_a_list_keeps_its_provenance():
+    text = """protocol Queue
+opaque Job
+record Item(job: Job, urgent: bool)
+request One(job: Job)
+request Many(items: list Item)
+request Run
+role Server single:
+    durable ones: list Job
+    durable many: list Item
+    durable first: option Job
+    durable second: option Job
+    on request One(job): ones.append(job)
+    on request Many(items): many += items
+    on request Run when ones != [] and many != []:
+        first := some ones[0]
+        second := some many[0].job
+safety real: forall j: Job:
+    (Server.first = some j or j in Server.ones) implies requested One(j)
+invariant also: forall items: list Item: requested Many(items) implies len(items) >= 0
+"""
+    found = mined(text)
+    assert any("Server.first = some j implies requested One(j)" in one for one in found)
+    assert any(re.search(r"second = some j implies .*Many\(l\) and Item\(j, ", x) for x in found)
+
+
+def test_a_case_without_fields_is_an_element_too():
+    text = """protocol Stack
+request Push(n: int)
+union Op: Pop, Dup, Add(n: int)
+request Do(op: Op)
+role Machine single:
+    durable log: list Op
+    durable stack: list int
+    on request Push(n): stack.append(n)
+    on request Do(op): log.append(op)
+safety real: forall op: Op: op in Machine.log implies requested Do(op)
+"""
+    assert any("Pop in Machine.log implies requested Do(Pop)" in one for one in mined(text))
+
+
+def test_a_record_with_many_integers_is_mined_in_time():
+    fields = ", ".join(f"{name}: int" for name in "abcdefghijkl")
+    text = f"""protocol Wide
+record Row({fields})
+request Add
+role Table single:
+    durable x: int
+    durable y: int
+    durable z: int
+    durable w: int
+    durable v: int
+    durable rows: list Row
+    on request Add: rows.append(Row({", ".join("x" * 12)}))
+"""
+    model = compiled(text).model
+    templates = Templates(model)
+    states = Walks(model, smallest(model), templates.literals, 0).states(1, Deadline(None))
+    miner = Miner(Samples(templates, states, 0), Deadline(None))
+    limited(20.0, lambda: miner.mine(PLAIN))
+    assert miner.candidates
+
+
+@pytest.mark.parametrize("name", ["len", "is_prefix"])
+def test_lemmas_avoid_a_function_that_the_spec_redefines(name):
+    text = f"""protocol Copy
+opaque Command
+function {name}(n: int): int = n
+request Add(c: Command)
+request Save
+role Server single:
+    durable log: list Command
+    durable saved: list Command
+    on request Add(c): log.append(c)
+    on request Save: saved := log
+"""
+    found = mined(text)
+    assert not any(f"{name}(" in one for one in found)
+    expected = {"len": "is_prefix(Server.saved, Server.log)", "is_prefix": "[:len(Server.saved)]"}
+    assert any(expected[name] in one for one in found)
+    assert True in round_trip(text)
 
 
 # --- printing -----------------------------------------------------------------------------------

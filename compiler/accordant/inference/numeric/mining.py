@@ -188,9 +188,15 @@ def _key(parts: _Parts) -> Hashable:
     )
 
 
-def _restates(condition: Term, source: Apply) -> bool:
-    """Whether a condition says no more than that a frame's row is there."""
+def _restates(condition: Term, source: Apply, *, by_key: bool) -> bool:
+    """Whether a condition says no more than that a frame's row is there.
+
+    With `by_key`, also whether it only compares the content of that option with other values.
+    """
     some = isinstance(condition, Quantified) and symbols_of(condition) <= symbols_of(source)
+    if isinstance(condition, Apply) and condition.symbol == source.symbol and by_key:
+        keys = len(source.arguments) - source.symbol.unique
+        return condition.arguments[:keys] == source.arguments[:keys]
     return some or condition == source
 
 
@@ -214,12 +220,12 @@ class _FrameMiner:
                 self._directions.setdefault(half, []).append(value)
         self._independent: list[int] = []
         self._distinct: list[int] = []
-        every = self._table.everywhere
+        every, source = self._table.everywhere, self.frame.source
         self._guards = [
             _Guard(column, truth, rows if truth else every & ~rows)
             for truth in (True, False)
             for column, rows in zip(sheet.conditions, sheet.truths, strict=True)
-            if sheet.frame.source is None or not _restates(column.term, sheet.frame.source)
+            if source is None or not _restates(column.term, source, by_key=self.frame.is_pair)
             if truth or not isinstance(column.term, And)
         ]
 
@@ -251,6 +257,8 @@ class _FrameMiner:
         if self._plain:
             self._implications(PLAIN)
             self._uniqueness()
+        if self.frame.is_pair:
+            self._disequalities()
 
     def guarded(self) -> None:
         """Find inequalities of three terms, and what holds where some condition does."""
@@ -474,6 +482,19 @@ class _FrameMiner:
             tighter, candidate = candidate, self._candidate(form, looser, None)
             candidate.reasons = (tighter,)
             self._miner.candidates.append(candidate)
+
+    def _disequalities(self) -> None:
+        """Add that an integer of one element or row never equals one of the other, as ids do."""
+        table = self._table
+        own = [i for i, column in enumerate(self._columns) if isinstance(column.term, Var)]
+        for first, second in combinations(own, 2):
+            form = ((first, 1), (second, -1))
+            same = table.above(form, -1) & ~table.above(form, 0)
+            if not same and self._covers(self._parts(form)):
+                orders = (self._bounds.get(half) for half in (form, negated(form)))
+                reasons = tuple(b.candidate for b in orders if b and b.value < 0 and b.candidate)
+                differ = Not(Equal(self._columns[first].term, self._columns[second].term))
+                self._miner.candidates.append(Candidate(self._sheet.given, differ, PLAIN, reasons))
 
     # --- conditions as conclusions ------------------------------------------------------------
 

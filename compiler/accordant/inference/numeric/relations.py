@@ -6,9 +6,10 @@ candidate if it holds in all rows of a frame, or in all that satisfy one or two 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import combinations, islice, permutations, product
+from itertools import chain, combinations, islice, permutations, product
 from typing import NamedTuple
 
 from accordant.finite.structure import Row, Structure, Value
@@ -20,7 +21,7 @@ from accordant.inference.shapes import cases_of
 from accordant.model.forms import instantiate
 from accordant.model.layout import Flat, leaves
 from accordant.model.operations import at, contains, length, prefix, sliced
-from accordant.model.sorts import ListSort
+from accordant.model.sorts import ListSort, MapSort
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -110,6 +111,7 @@ class Relations:
                 )
                 yield found[relation.term]
         yield from self._provenance()
+        yield from self._provenance_in_lists()
 
     def guarded(self, check: Callable[[], None]) -> Iterator[Candidate]:
         """Yield the other relations, each under the widest conditions that make it hold."""
@@ -184,11 +186,17 @@ class Relations:
     def _elements(self, shape: Flat) -> Iterator[tuple[Term, ...]]:
         """Yield the values of a shape whose columns are different values of the frame."""
         columns = [Var(f"column {i}", sort) for i, sort in enumerate(leaves(shape))]
+        values = dict.fromkeys(self._values)
         for case in cases_of(shape, columns):
             free = [column for column in case if isinstance(column, Var)]
-            rows = product(*([v for v in self._values if v.sort == c.sort] for c in free))
-            for row in islice((row for row in rows if len({*row}) == len(row)), _ELEMENTS):
-                yield tuple(instantiate(t, dict(zip(free, row, strict=True))) for t in case)
+            free.sort(key=lambda column: str(column.sort))
+            choices = (
+                islice(permutations([v for v in values if v.sort == sort], count), _ELEMENTS)
+                for sort, count in Counter(column.sort for column in free).items()
+            )
+            for rows in islice(product(*choices), _ELEMENTS):
+                names = dict(zip(free, chain(*rows), strict=True))
+                yield tuple(instantiate(term, names) for term in case)
 
     def _covers(self, *terms: Term) -> bool:
         """Whether a statement belongs to this frame. One about a message mentions a field."""
@@ -281,6 +289,8 @@ class Relations:
             anchors = [(TRUE, column) for column in frame.inner.columns if column.sort != BOOL]
         else:
             anchors = [(_has_elements(t), t) for t in self._lists if self._covers(t)]
+            if self._declared:  # a value that came out of a list is lost to the abstraction
+                anchors += ((conjunction(given), one) for given, one in self._held())
         histories = [h.symbol for s in (*model.requests, *model.messages) for h in s.histories]
         found: set[Term] = set()
         for (premise, anchor), symbol in product(anchors, histories):
@@ -292,6 +302,68 @@ class Relations:
                         always = premise == TRUE or self._holds(cause, self._some)
                         given = (*self.sheet.given, *(() if always else (premise,)))
                         yield Candidate(given, cause, PLAIN)
+
+    def _provenance_in_lists(self) -> Iterator[Candidate]:
+        """Yield that a value is an element, or its field, of a list that was sent or requested."""
+        model, frame = self._samples.templates.model, self._frame
+        histories = [h.symbol for s in (*model.requests, *model.messages) for h in s.histories]
+        for symbol in () if frame.further or frame.is_pair else histories:
+            for column, sort in enumerate(symbol.arguments):
+                match self._declared.get(sort):
+                    case ListSort(element=shape) | MapSort(key=shape, value=None):
+                        for premises, anchor in self._held():
+                            for cause in self._carriers(premises, anchor, symbol, column, shape):
+                                yield Candidate((*self.sheet.given, *premises), cause, PLAIN)
+                    case _:
+                        pass
+
+    def _held(self) -> Iterator[tuple[tuple[Term, ...], Var]]:
+        """Yield the variables for what is stored or sent, with the condition that says so."""
+        frame = self._frame
+        outer = frame.inner.outer.variables if frame.inner else ()
+        for one in frame.variables[len(outer) :]:
+            if one.sort == BOOL or one.sort in self._roles or one.sort in self._declared:
+                continue
+            if not frame.is_plain:
+                yield (), one
+                continue
+            for column in self.sheet.conditions:
+                stored = column.template.origin == "stored" and self.sheet.is_own(column)
+                if stored and isinstance(column.term, Apply | Equal):
+                    yield (column.term,), one
+
+    def _carriers(
+        self, premises: Sequence[Term], anchor: Var, symbol: Symbol, column: int, shape: Flat
+    ) -> Iterator[Term]:
+        """Yield that an element in a column of a history has `anchor`, and what else is known."""
+        model, given = self._samples.templates.model, conjunction(premises)
+        applies = self._reader(given)
+        rows = [(state, row) for state, row in self._some if applies(state, *row)]
+        record = tuple(
+            Apply(model.singles[sort], ()) if sort in model.singles else Var(f"any {i}", sort)
+            for i, sort in enumerate(symbol.arguments)
+        )
+        parts = [Var(f"part {i}", sort) for i, sort in enumerate(leaves(shape))]
+
+        def cause(case: Sequence[Term], known: dict[Var, Term]) -> Term:
+            element = [instantiate(term, known) for term in case]
+            hidden = (v for v in (*record, *case) if isinstance(v, Var) and v not in known)
+            body = conjunction((Apply(symbol, record), contains(record[column], element)))
+            return exists(hidden, body)
+
+        source = self._frame.source
+        own = source is not None and source.symbol == symbol
+        for case in cases_of(shape, parts) if rows and not own else ():
+            free = [part for part in case if isinstance(part, Var)]
+            for first in (part for part in free if part.sort == anchor.sort):
+                known: dict[Var, Term] = {first: anchor}
+                if not self._holds(cause(case, known), rows):
+                    continue
+                for part, value in product(free, self._frame.variables):
+                    fits = part.sort == value.sort and part not in known
+                    if fits and self._holds(cause(case, {**known, part: value}), rows):
+                        known[part] = value
+                yield cause(case, known)
 
     def _cause(self, premise: Term, symbol: Symbol, said: dict[int, Term]) -> Term | None:
         """Return the most that is always true of a row of a history with some known columns."""

@@ -42,6 +42,7 @@ from accordant.model.layout import (
     VariableLayout,
     leaves,
 )
+from accordant.model.operations import length, sliced
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
@@ -349,6 +350,10 @@ class Phrases:
                 return f"{member} {'in' if yes else 'not in'} {first}", COMPARISON
             case ("prefix", _) if "is_prefix" not in self.reserved:
                 text = f"is_prefix({first}, {rest[0]})"
+            case ("prefix", _):
+                part, whole = term.arguments
+                start = sliced(whole, ZERO, length(part))
+                return self._equal(part, start, names, yes), COMPARISON
             case _:
                 text = self._value(term, names)
         return (text, VALUE) if yes else (f"not {text}", NOT)
