@@ -1,7 +1,7 @@
 """Built-in functions.
 
-They are `size`, `min`, `max`, `abs`, `range`, `is_prefix`, `set`, and `sum`, `any` and `all`.
-None of these names is reserved. A record or definition of the same name takes precedence.
+They are `size`, `min`, `max`, `abs`, `range`, `is_prefix`, `set`, `old`, `repeated`, and `sum`,
+`any` and `all`. None of these names is reserved. A declaration of the same name takes precedence.
 """
 
 from __future__ import annotations
@@ -10,7 +10,16 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.check import checked, counts, extremes, formulas, generators, integers, lists
+from accordant.check import (
+    checked,
+    counts,
+    extremes,
+    formulas,
+    generators,
+    integers,
+    lists,
+    temporal,
+)
 from accordant.check.mode import Mode
 from accordant.check.suggestions import suggest
 from accordant.check.surroundings import Surroundings
@@ -18,11 +27,25 @@ from accordant.check.types import INT, ListType, SetType, Type
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 
-FUNCTIONS: Final = ("size", "len", "min", "max", "abs", "sum", "range", "is_prefix", "set")
+FUNCTIONS: Final = (
+    "size",
+    "len",
+    "min",
+    "max",
+    "abs",
+    "sum",
+    "range",
+    "is_prefix",
+    "set",
+    "old",
+    "repeated",
+)
 AGGREGATES: Final = ("sum", "min", "max", "any", "all")
 _USAGE: Final = {
     **dict.fromkeys(("min", "max", "range"), "a, b"),
     "abs": "a",
+    "old": "e",
+    "repeated": "output O(x)",
     "sum": "e for x in s",
     "is_prefix": "xs, ys",
 }
@@ -44,6 +67,10 @@ def call(
             return lists.interval(place, node)
         case "is_prefix", (_, _):
             return lists.is_prefix(place, node)
+        case "old", (argument,):
+            return temporal.old(place, argument, node.span)
+        case "repeated", (_,):
+            return temporal.recalled(place, node.arguments, node.span)
         case "set", ():
             return place.infer(tree.SetExpression((), node.span), hint)
         case "set", (argument,):

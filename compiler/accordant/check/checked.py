@@ -262,6 +262,7 @@ class Read(Placed, frozen=True):
     node: Expression | None
     variable: Variable
     span: Span
+    old: bool = False
 
     @property
     def type(self) -> Type:
@@ -449,6 +450,7 @@ class InState(Placed, frozen=True):
     state: str
     span: Span
     type: BoolType = BOOL
+    old: bool = False
 
 
 class InPhase(Placed, frozen=True):
@@ -458,6 +460,7 @@ class InPhase(Placed, frozen=True):
     phase: Literal["Down", "Fresh"]
     span: Span
     type: BoolType = BOOL
+    old: bool = False
 
 
 class IsFaulty(Placed, frozen=True):
@@ -526,6 +529,19 @@ class Sent(Placed, frozen=True):
     arguments: tuple[Expression | None, ...]
     sender: Expression | None
     receiver: Expression | None
+    span: Span
+    type: BoolType = BOOL
+    old: bool = False
+
+
+Observed: TypeAlias = Read | InState | InPhase | Sent
+"""What reads the state. In a property, one that is `old` reads it before a step."""
+
+
+class Recalled(Placed, frozen=True):
+    """One event has happened twice; or of two, the first happened in a step before any second."""
+
+    events: tuple[Sent, ...]
     span: Span
     type: BoolType = BOOL
 
@@ -836,6 +852,7 @@ Condition: TypeAlias = Union[
     Quantified,
     QuantifiedIn,
     Sent,
+    Recalled,
     CallDefinition,
     IsPrefix,
     IsCase,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import cast
 
-from accordant.check import bounds, checked, integers, lists, maps, patterns, sets
+from accordant.check import bounds, checked, integers, lists, maps, patterns, sets, temporal
 from accordant.check.failure import ERROR, agree, broken
 from accordant.check.mode import Mode
 from accordant.check.surroundings import Surroundings
@@ -59,6 +59,8 @@ def operation(
             return _member(place, node)
         case tree.BinaryExpression(operator="not in"):
             return checked.Not(_member(place, node), node.span)
+        case tree.BinaryExpression(operator="before"):
+            return temporal.recalled(place, (node.left, node.right), node.span)
         case tree.BinaryExpression(operator="includes"):
             return _includes(place, node)
         case tree.BinaryExpression(operator="+" | "-"):

@@ -32,6 +32,7 @@ from accordant.check.silent import report_silent
 from accordant.check.starvation import report_starvation
 from accordant.check.suggestions import listing
 from accordant.check.symbols import Symbols
+from accordant.check.temporal import check_handlers
 from accordant.check.traffic import Traffic, handling, senders, tellers
 from accordant.check.types import (
     BOOL,
@@ -89,6 +90,7 @@ def survey(
     if not found.has_errors:
         result = replace(result, integers=uses_integers(result))
         check_finiteness(result, found)
+        check_handlers(result, found)
     diagnostics.items.extend(found.sorted())
     if found.has_errors:
         return None, final.declarations
@@ -402,9 +404,9 @@ class _ProtocolCheck:
             body = assumption(self.symbols, declaration.body)
         else:
             scope = self.symbols.scope(None)
-            body = Expressions(self.symbols, scope, Mode.FORMULA, None).check(
-                declaration.body, BOOL
-            )
+            steps = declaration.kind in ("safety", "invariant")
+            place = Expressions(self.symbols, scope, Mode.FORMULA, None, steps=steps)
+            body = place.check(declaration.body, BOOL)
             check_formula_counting(body, self.diagnostics)
             check_speaks_of_correct_nodes(self.symbols, body)
         idle = tuple(self._idle(declaration))

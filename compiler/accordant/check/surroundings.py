@@ -42,6 +42,7 @@ class Surroundings(ABC):
 
     `asks`: a question to the application may stand here. `sides`: the operands of the comparison
     that is being checked. `wildcards` collects a variable for each `_` inside a history's argument.
+    `steps`: `old` may stand here.
     """
 
     symbols: Symbols
@@ -51,6 +52,7 @@ class Surroundings(ABC):
     asks: bool = False
     sides: tuple[Span, ...] = ()
     wildcards: list[checked.Binding] | None = None
+    steps: bool = False
 
     @property
     def diagnostics(self) -> Diagnostics:

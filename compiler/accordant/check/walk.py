@@ -79,6 +79,8 @@ def parts(node: checked.Expression) -> tuple[checked.Expression, ...]:
             return tuple(
                 part for part in (*node.arguments, node.sender, node.receiver) if part is not None
             )
+        case checked.Recalled():
+            return node.events
         case checked.CallDefinition() | checked.AskValue():
             return node.arguments
         case checked.Call():

@@ -79,6 +79,7 @@ class Code(Enum):
     BAD_SCENARIO = "E324"
     UNBOUNDED_SUM = "E325"
     UNGUARDED_INTEGER = "E326"
+    BAD_TEMPORAL = "E327"
     # Quorums and assumptions.
     NOT_LINEAR = "E401"
     BAD_THRESHOLD = "E402"

@@ -265,6 +265,7 @@ class Expressions:
                 | checked.Comprehension()
                 | checked.Quantified()
                 | checked.Sent()
+                | checked.Recalled()
                 | checked.CallDefinition()
                 | checked.Survives()
             ):

@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import assert_never
 
+from msgspec.structs import replace
+
 from accordant.check import checked, types, walk
 from accordant.check.finiteness import is_nested_set
 from accordant.lower import values
@@ -18,6 +20,7 @@ from accordant.lower.counters import Distances
 from accordant.lower.data import Data, is_case, lower_data
 from accordant.lower.histories import Recorded as Recorded
 from accordant.lower.histories import recorded as recorded
+from accordant.lower.recall import earlier, recalled
 from accordant.lower.shapes import has_set_sort
 from accordant.lower.storage import Storage, faulty_symbol, parameter_symbol
 from accordant.lower.values import (
@@ -217,10 +220,10 @@ class Scope(Context):
                 return self.contains(container, self.columns(element))
             case checked.Includes(set=container, quorum=quorum):
                 return self._includes(container, quorum)
-            case checked.InState(node=node, state=state):
-                return self._in_state(node, state)
-            case checked.InPhase(node=node, phase=phase):
-                return self._in_phase(node, phase)
+            case checked.InState():
+                return self._in_state(expression)
+            case checked.InPhase():
+                return self._in_phase(expression)
             case checked.IsFaulty(node=node):
                 assert isinstance(node.type, types.RoleType)
                 return Apply(faulty_symbol(node.type.name), (self.term(node),))
@@ -243,6 +246,8 @@ class Scope(Context):
                 return exists(variables, conjunction((member, inner)))
             case checked.Sent():
                 return self._sent(expression)
+            case checked.Recalled():
+                return recalled(self, expression)
             case checked.CallDefinition(definition=definition, arguments=arguments):
                 # An argument may call the same definition: bind none before all are known.
                 given = [self.shared(self.value(argument), "argument") for argument in arguments]
@@ -316,33 +321,35 @@ class Scope(Context):
         variable = expression.variable
         role = "" if variable.role is None else variable.role.name
         prefix: Columns = () if expression.node is None else (self.term(expression.node),)
-        return self._variable(role, variable.name, prefix)
+        return self._variable(role, variable.name, prefix, expression.old)
 
-    def _variable(self, role: str, name: str, prefix: Columns) -> SymbolicValue:
+    def _variable(self, role: str, name: str, prefix: Columns, old: bool) -> SymbolicValue:
         """Return a variable of the protocol or of the node `prefix`, as it is now."""
         own = self.own.get((role, name))
         if own is not None and all(node == self.node for node in prefix):
             return own
-        stored = values.read(self.storage.variable(role, name).stored, prefix)
+        stored = values.read(earlier(self, self.storage.variable(role, name).stored, old), prefix)
         if own is None or own is self.before.get((role, name)):
             return stored
         assert self.node is not None
         (node,) = prefix  # it may be the one that steps
         return values.choose(equal(node, self.node), own, stored)
 
-    def _in_state(self, node: checked.Expression, state: str) -> Term:
+    def _in_state(self, test: checked.InState) -> Term:
+        node = test.node
         assert isinstance(node.type, types.RoleType)
         role, place = node.type.name, self.term(node)
-        present = self._variable(role, "state", (place,))
+        present = self._variable(role, "state", (place,), test.old)
         assert isinstance(present, Scalar)
-        return equal(present.term, Element(state, present.term.sort))
+        return equal(present.term, Element(test.state, present.term.sort))
 
-    def _in_phase(self, node: checked.Expression, phase: str) -> Term:
+    def _in_phase(self, test: checked.InPhase) -> Term:
+        node = test.node
         assert isinstance(node.type, types.RoleType)
-        stored = self.storage.variable(node.type.name, "phase").stored
+        stored = earlier(self, self.storage.variable(node.type.name, "phase").stored, test.old)
         present = values.read(stored, (self.term(node),))
         assert isinstance(present, Scalar)
-        return equal(present.term, Element(phase, present.term.sort))
+        return equal(present.term, Element(test.phase, present.term.sort))
 
     def _zero(self, ordered: str) -> Term:
         return Apply(self.storage.declared(OrderedSort, ordered).zero, ())
@@ -451,6 +458,7 @@ class Scope(Context):
                 layout = self.storage.signature("output", name)
             case _:
                 assert_never(expression.subject)
+        layout = replace(layout, histories=earlier(self, layout.histories, expression.old))
         arguments = zip(layout.fields, expression.arguments, strict=True)
         fields = [None if a is None else self.argument(field, a) for field, a in arguments]
         sender = None if expression.sender is None else self.term(expression.sender)

@@ -37,6 +37,7 @@ from accordant.lower.parameters import parameter_axioms
 from accordant.lower.scenarios import lower_scenario
 from accordant.lower.sharing import NeedsSharing
 from accordant.lower.storage import Storage, build_storage, faulty_symbol
+from accordant.lower.temporal import with_histories
 from accordant.lower.updates import define
 from accordant.lower.values import (
     Names,
@@ -160,8 +161,9 @@ def lower(protocol: checked.Protocol) -> Model:
         byzantine=tuple(_faulty(byzantine) for byzantine in protocol.byzantine),
         timers=tuple(timer for role in protocol.roles for timer in _timers(storage, role)),
     )
-    model = eliminated(storage.shapes, model)
-    model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=storage.symbols)
+    model = eliminated(storage.shapes, with_histories(storage, model))
+    symbols = tuple(dict.fromkeys((*storage.symbols, *model.symbols)))
+    model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=symbols)
     return replace(model, axioms=(*model.axioms, *padding_axioms(model)))
 
 

@@ -142,7 +142,8 @@ class Storage:
     `variables`: by the role's name ("" for the protocol's ghosts) and the variable's. The
     present state of a role is its variable `state`, its phase `phase`: neither can clash,
     since both are reserved words of the language. `histories` only hold what can be sent or
-    is spoken of. Lowering may need more `sorts`, which `shapes` then has.
+    is spoken of. Lowering may need more `sorts`, which `shapes` then has. `earlier` and
+    `recalled` collect the symbols of `recall`.
     """
 
     sorts: tuple[DeclaredSort, ...]
@@ -153,6 +154,10 @@ class Storage:
     outputs: tuple[SignatureLayout, ...]
     faulty: tuple[Symbol, ...] = ()
     shapes: Shapes = dataclasses.field(default_factory=Shapes, compare=False)
+    earlier: dict[Symbol, Symbol] = dataclasses.field(default_factory=dict, compare=False)
+    recalled: dict[Symbol, checked.Recalled] = dataclasses.field(
+        default_factory=dict, compare=False
+    )
 
     def declaration(self, name: str) -> DeclaredSort:
         """Return the declaration of a sort."""

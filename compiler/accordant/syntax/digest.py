@@ -21,7 +21,7 @@ _CLAIMS: Final = frozenset(
 )
 _NAMES: Final = frozenset(
     {"EVENTUALLY", "LEADS", "IDLE", "VOLATILE", "UNREACHABLE", "FUNCTION", "PROCEDURE", "IMPORT"}
-    | {"LIST", "UNION", "MATCH", "CASE", "PASS"}
+    | {"LIST", "UNION", "MATCH", "CASE", "PASS", "BEFORE"}
 )
 """Words that became keywords after nodes had stored digests of specs that use them as names."""
 

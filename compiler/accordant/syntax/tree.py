@@ -255,7 +255,7 @@ class UnaryExpression(Struct, frozen=True):
 class BinaryExpression(Struct, frozen=True):
     """Two operands and one of
 
-    `and or implies iff = != < <= > >= in` `not in` `+ - * // %`, and `includes`.
+    `and or implies iff = != < <= > >= in` `not in` `+ - * // %`, `includes` and `before`.
     """
 
     operator: str

@@ -42,7 +42,7 @@ STATEMENT_WORDS = words(
 OTHER_WORDS = words(
     "protocol owned by of single never crashes stops without after to initial from when where "
     "timeout start recover requested sent at total survives option set list map "
-    "with expect violation crash forge most leads idle volatile"
+    "with expect violation crash forge most leads idle volatile before"
 )
 
 FUNCTIONS = (

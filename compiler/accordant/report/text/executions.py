@@ -209,7 +209,7 @@ def trace_text(model: Model, trace: Trace, again: bool = False) -> str:
     texts = describe_steps(model, trace)
     before = painter.picture(trace.states[0])
     for number, (step, state) in enumerate(zip(trace.steps, trace.states[1:], strict=True), 1):
-        if again:
+        if again or _counts_events(model):
             before = painter.picture(_unsent(model, trace.states[number - 1], step))
         after = painter.picture(state)
         lines.append(f"  {number:>{width}}. {texts[number - 1]}")
@@ -242,9 +242,15 @@ def trace_diagram(model: Model, trace: Trace, width: int = 100) -> str:
     return diagram([node for node in nodes if node in taking_part], events, width)
 
 
+def _counts_events(model: Model) -> bool:
+    """Whether a property uses `repeated`, so that a step must show all its messages and outputs."""
+    return any(symbol.kind == "repeated" for symbol in model.symbols)
+
+
 def _unsent(model: Model, state: Structure, step: Step) -> Structure:
     """Return a state without the messages that a step from it sends, if they were sent before."""
-    histories = [history.symbol for message in model.messages for history in message.histories]
+    shown = (*model.messages, *(model.outputs if _counts_events(model) else ()))
+    histories = [history.symbol for signature in shown for history in signature.histories]
     silent = {**state.relations, **dict.fromkeys(histories, frozenset[Row]())}
     after = apply(model, step.action, replace(state, relations=silent), step.arguments)
     others = {s: state.relations[s] - after.relations[s] for s in histories}
@@ -261,7 +267,9 @@ def trace_data(model: Model, trace: Trace, again: bool = False) -> Data:
     texts = describe_steps(model, trace)
     for index, step in enumerate(trace.steps):
         data = _step(painter, step, texts[index].duplicate_of)
-        before = _unsent(model, trace.states[index], step) if again else trace.states[index]
+        before = trace.states[index]
+        if again or _counts_events(model):
+            before = _unsent(model, before, step)
         data["changed"] = _changed(painter, before, trace.states[index + 1])
         steps.append(data)
     return {

@@ -1,0 +1,52 @@
+"""The symbols behind `old`, `before` and `repeated`; `temporal` gives them their updates."""
+
+from __future__ import annotations
+
+from typing import TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from accordant.check import checked, walk
+from accordant.lower.context import Context
+from accordant.model.term import BOOL, Apply, Symbol, Term
+
+_Layout = TypeVar("_Layout")
+
+
+def earlier(context: Context, layout: _Layout, old: bool) -> _Layout:
+    """Return a layout or symbol; if it is `old`, with stand-ins for the state before a step."""
+    found: object = layout
+    if not old:
+        return layout
+    if isinstance(layout, Symbol):
+        if layout.mutable:
+            found = stand_in = replace(layout, name=f"old {layout.name}")
+            context.storage.earlier[stand_in] = layout
+    elif isinstance(layout, tuple):
+        found = tuple(earlier(context, part, old) for part in layout)
+    elif isinstance(layout, Struct):
+        parts = {name: getattr(layout, name) for name in layout.__struct_fields__}
+        found = replace(layout, **{name: earlier(context, p, old) for name, p in parts.items()})
+    return found  # type: ignore[return-value]
+
+
+def recalled(context: Context, node: checked.Recalled) -> Term:
+    """Return the atom of a relation over the given fields and nodes of the events.
+
+    Events that differ only in these values share the relation.
+    """
+    parts = [part for event in node.events for part in walk.parts(event)]
+    columns = tuple(column for part in parts for column in context.columns(part))
+    patterns = [_pattern(event) for event in node.events]
+    name = " before ".join(patterns) if len(patterns) > 1 else f"repeated {patterns[0]}"
+    sorts = tuple(column.sort for column in columns)
+    symbol = Symbol(name, sorts, BOOL, True, kind="other" if len(patterns) > 1 else "repeated")
+    context.storage.recalled.setdefault(symbol, node)
+    return Apply(earlier(context, symbol, node.events[0].old), columns)
+
+
+def _pattern(event: checked.Sent) -> str:
+    given = (*event.arguments, event.sender, event.receiver)
+    marks = ", ".join("_" if part is None else str(part.type) for part in given)
+    return f"{event.subject.name}[{marks}]"
