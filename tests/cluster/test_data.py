@@ -33,6 +33,35 @@ def beside_its_spec(spec: Path, folder: Path) -> Path:
     return Path(shutil.copy(module_path(spec), folder))
 
 
+def test_a_view_change_keeps_what_was_executed(accordant: Runner) -> None:
+    async def body(cluster: Driver) -> None:
+        module: Any = cluster.module
+
+        async def execute(command: str, nodes: list[str]) -> str:
+            """Submit until all the nodes have executed the command; return the primary."""
+            while True:
+                for node in nodes:
+                    if await cluster.request(node, module.Submit(command)):
+                        await cluster.sleep(0.3)
+                        if all(command in executed(one).values() for one in nodes):
+                            return node
+                await cluster.sleep(0.1)
+
+        def executed(node: str) -> dict[int, object]:
+            outputs: list[Any] = told(cluster, node)
+            return {output.position: output.command for output in outputs}
+
+        primary = await execute("first", list(cluster.members))
+        await cluster.kill(primary)
+        others = [node for node in cluster.members if node != primary]
+        await execute("second", others)
+        await cluster.restart(primary)
+        await cluster.until(lambda: executed(primary) == executed(others[0]))
+        assert list(dict.fromkeys(executed(primary).values())) == ["first", "second"]
+
+    accordant(ROOT / "generated/viewstamped_replication.py", body, nodes=3)
+
+
 def test_a_follower_catches_up_after_both_are_killed(accordant: Runner, tmp_path: Path) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module

@@ -119,8 +119,8 @@ def _explore_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "--size",
         default="",
         metavar="NAME=N,…",
-        help="numbers of nodes and values, int=N for integers from -N to N, and list=N for lists of "
-        "up to N elements; those that are left out keep growing",
+        help="numbers of nodes and values, int=N for integers from -N to N, and list=N for lists "
+        "of up to N elements; those that are left out keep growing",
     )
     parser.seconds("--time", "time limit (default 60, or none with --size)")
     parser.add_argument(

@@ -41,7 +41,7 @@ def recalled(context: Context, node: checked.Recalled) -> Term:
     patterns = [_pattern(event) for event in node.events]
     name = " before ".join(patterns) if len(patterns) > 1 else f"repeated {patterns[0]}"
     sorts = tuple(column.sort for column in columns)
-    symbol = Symbol(name, sorts, BOOL, True, kind="other" if len(patterns) > 1 else "repeated")
+    symbol = Symbol(name, sorts, BOOL, True, kind="before" if len(patterns) > 1 else "repeated")
     context.storage.recalled.setdefault(symbol, node)
     return Apply(earlier(context, symbol, node.events[0].old), columns)
 

@@ -120,8 +120,8 @@ def _recall(
         return checked.Local(binding, part.span)
 
     for event in node.events:
-        given = [general(part) for part in (*event.arguments, event.sender, event.receiver)]
-        events.append(checked.Sent(event.subject, tuple(given[:-2]), *given[-2:], event.span))
+        *given, sender, receiver = map(general, (*event.arguments, event.sender, event.receiver))
+        events.append(checked.Sent(event.subject, tuple(given), sender, receiver, event.span))
     first, last = scope.formula(events[0]), scope.formula(events[-1])
     if action.changed.isdisjoint(symbols_of(first) | symbols_of(last)):
         return None

@@ -34,7 +34,7 @@ INT = Sort("int value")
 
 SymbolKind: TypeAlias = Literal[
     "less", "zero", "owner", "the", "member", "met", "parameter",  # the fields of a `DeclaredSort`
-    "variable", "phase", "sent", "requested", "output", "counted", "repeated", "other",
+    "variable", "phase", "sent", "requested", "output", "counted", "repeated", "before", "other",
     "constructor", "observer",  # the prover's symbols for an `Operation` or a `Join`
 ]  # fmt: skip
 

@@ -18,7 +18,21 @@ from accordant.inference.numeric.mining import Miner
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.numeric.walks import Walks
 from accordant.inference.search.cti import Claim
+from accordant.model.forms import rebuild
 from accordant.model.system import Assertion, Model
+from accordant.model.term import (
+    TRUE,
+    And,
+    Apply,
+    Implies,
+    Not,
+    Or,
+    Quantified,
+    Symbol,
+    Term,
+    implication,
+    negation,
+)
 from accordant.modelcheck.scope import Scope
 
 _WALKS = 200
@@ -111,7 +125,7 @@ class NumericSearch:
         dropped = [
             c for c in houdini.dropped if not (c in houdini.false or isinstance(c, Assertion))
         ]
-        weaker = ((lengths.formula(claim.formula), claim) for claim in dropped)
+        weaker = ((lengths.formula(_unordered(claim.formula)), claim) for claim in dropped)
         goals = {goal: c for f, c in weaker if f and (goal := abstraction.formula(f)) is not None}
         if self._goals.issuperset(goals.values()):
             return False
@@ -128,3 +142,18 @@ class NumericSearch:
         for claim in claims.keys() & argument.keys():
             houdini.supports[claims[claim]] = [claims[c] for c in argument[claim] if c in claims]
         return len(houdini.hints) > before
+
+
+def _unordered(formula: Term, positive: bool = True) -> Term:
+    """Return a weaker formula, which concludes of two events only that both have happened."""
+    match formula:
+        case Apply(symbol=Symbol(kind="before")) if positive:
+            return TRUE
+        case Not(operand=operand):
+            return negation(_unordered(operand, not positive))
+        case Implies(left=left, right=right):
+            return implication(_unordered(left, not positive), _unordered(right, positive))
+        case And() | Or() | Quantified():
+            return rebuild(formula, lambda part: _unordered(part, positive))
+        case _:
+            return formula
