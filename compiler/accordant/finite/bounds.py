@@ -11,8 +11,8 @@ from collections.abc import Container, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from accordant.finite.integers import is_keyed
 from accordant.model.operations import is_empty
+from accordant.model.substitute import substitute
 from accordant.model.term import (
     FALSE,
     INT,
@@ -40,6 +40,7 @@ from accordant.model.term import (
     children,
     conjunction,
     disjunction,
+    exists,
     free_among,
     free_variables,
     negation,
@@ -56,8 +57,8 @@ _Cases: TypeAlias = tuple[Term, ...]
 class Span:
     """The integers from `low` to `high`, both included.
 
-    `conditions` are formulas that have the variable only as a key of functions. If one fails where
-    it is `OTHER`, then only the keys of those functions matter, and the span does not.
+    `conditions` are formulas that have the variable only as a key of symbols. If one fails where
+    it is `OTHER`, then only the variable's sources matter, and the span does not.
     """
 
     low: Term
@@ -163,13 +164,40 @@ class _Search:
         highs = list(self._ends(variable, literals, True, frozenset())) if lows else []
         if self.is_listed(variable, literals, choices, frozenset()):
             return None
-        conditions = tuple(
-            literal
-            for literal in (literals if highs else ())
-            if free_variables(literal) - self._known == {variable} and _is_key(variable, literal)
-        )
+        conditions = tuple(self._conditions(literals, choices)) if highs else ()
         found = [Span(low, high, conditions) for low in lows for high in highs]
         return [span for span in found if span.free <= self._known][:1] or found
+
+    def _conditions(self, literals: list[Term], choices: list[_Cases]) -> Iterator[Term]:
+        """Yield formulas that hold at `OTHER` if a value without a source satisfies these."""
+        variable = self._variable
+        for literal in literals:
+            atom = literal.operand if isinstance(literal, Not) else literal
+            if isinstance(atom, Apply) and variable in atom.arguments:
+                continue
+            if not free_among((variable,), literal) or not _is_key(variable, literal):
+                continue
+            others = sorted(
+                free_variables(literal) - self._known - {variable}, key=lambda v: v.name
+            )
+            fresh = {
+                v: Var(f"some {v.name}", v.sort) for v in others if v.sort not in self._computed
+            }
+            beside = {
+                v: variable for v in others if v.sort == INT and _is_key(v, literal, variable)
+            }
+            if len(fresh) + len(beside) == len(others):
+                yield exists(fresh.values(), substitute(literal, fresh | beside))
+        for cases in choices:
+            if not any(free_among((variable,), case) for case in cases):
+                continue
+            either = disjunction(
+                conjunction(self._conditions(more, further))
+                for more, further in (_flattened((case,)) for case in cases)
+                if not self.is_listed(variable, more, further, frozenset())
+            )
+            if either != TRUE:
+                yield either
 
     def _ends(
         self, variable: Var, literals: list[Term], upper: bool, seen: frozenset[Var]
@@ -283,12 +311,12 @@ def _compares(variable: Var, formula: Term) -> bool:
     return any(type(part) is AtMost and free_among((variable,), part) for part in subterms(formula))
 
 
-def _is_key(variable: Var, term: Term) -> bool:
-    """Whether a variable occurs only as an argument of keyed functions."""
-    if term == variable or isinstance(term, Quantified | Sum | Join):
-        return not free_among((variable,), term)
-    keyed = type(term) is Apply and is_keyed(term.symbol)
-    return all((keyed and c == variable) or _is_key(variable, c) for c in children(term))
+def _is_key(variable: Var, term: Term, beside: Var | None = None) -> bool:
+    """Whether a variable occurs only as an argument of symbols, together with `beside` if given."""
+    if term == variable:
+        return False
+    keyed = type(term) is Apply and (beside is None or beside in term.arguments)
+    return all((keyed and c == variable) or _is_key(variable, c, beside) for c in children(term))
 
 
 def _solved(variable: Var, small: Term, large: Term) -> tuple[bool, Term] | None:

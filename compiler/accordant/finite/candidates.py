@@ -8,6 +8,7 @@ from typing import Protocol, assert_never
 from accordant.finite.bounds import Span, interval, prefixed, spans
 from accordant.finite.integers import OTHER, sources
 from accordant.finite.operations import at, get, is_prefix, members, plus, prefixes, rank, sliced
+from accordant.finite.probes import is_key_probe
 from accordant.model.term import INT, Operation, Sort, Symbol, Term, Var, free_variables
 
 
@@ -80,16 +81,19 @@ class Candidates:
         program = self._program
         if variable.sort not in self.computed or variable in self.inputs:
             return program.carrier(variable.sort)
-        found, waiting = sources(variable, terms), waiting | {variable}
+        found, waiting = sources(variable, terms, bound, self.computed), waiting | {variable}
         parts = [program.carrier(INT)] if variable in self.in_range and variable.sort == INT else []
         parts += [program.index(symbol, (column,)) for symbol, column in found.columns]
+        if is_key_probe(variable):
+            parts.append(f"[{program.constant(OTHER)}]")
 
         def loops(free: Set[Var]) -> Iterator[str]:
             """Yield the loops over those of `free` that have no value yet, if that is possible."""
             unbound = sorted(free - bound, key=lambda v: v.name)
             if waiting.isdisjoint(unbound):
                 yield "".join(
-                    f" for {program.name(v)} in {self._values(v, terms, holding, bound, waiting)}"
+                    f" for {program.name(v)} in "
+                    + self._values(v, found.terms_for(v, terms), holding, bound, waiting)
                     for v in unbound
                 )
 

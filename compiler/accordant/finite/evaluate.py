@@ -10,13 +10,14 @@ contains the values that matter will do as their carrier.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import product
 from typing import Any, assert_never, cast
 
 from accordant.finite import operations
 from accordant.finite.bounds import contributes, spans
 from accordant.finite.integers import OTHER, is_keyed, lookup, sources
+from accordant.finite.probes import is_key_probe
 from accordant.finite.ranges import Range, first_value
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.forms import numbered, rename
@@ -174,7 +175,7 @@ def _environments(
         deciding = body if binder.kind == "exists" else Not(body)
     else:
         deciding = contributes(body)
-    domains = [_domain(v, body, deciding, structure, outer, frozenset()) for v in variables]
+    domains = [_domain(v, (body,), deciding, structure, outer, frozenset()) for v in variables]
     return ({**outer, **dict(zip(variables, row, strict=True))} for row in product(*domains))
 
 
@@ -184,15 +185,15 @@ def _is_guarded(structure: Structure, sort: Sort) -> bool:
 
 def _domain(
     variable: Var,
-    body: Term,
+    read: Sequence[Term],
     deciding: Term,
     structure: Structure,
     outer: Mapping[Var, Value],
     waiting: frozenset[Var],
 ) -> Collection[Value]:
-    """Return the values that can matter for a variable of `body`: those for which it is `deciding`.
+    """Return the values that can matter for a variable: those for which `deciding` holds.
 
-    Those of a guarded variable are in the rows that `body` reads, in the terms that it is compared
+    Those of a guarded variable are in the rows that are `read`, in the terms that it is compared
     with or looked up in, or between its bounds. `waiting`: variables whose domains depend on it.
     """
     if variable in outer:
@@ -200,28 +201,33 @@ def _domain(
     if not _is_guarded(structure, variable.sort):
         return carrier(structure, variable.sort)
     found: set[Value] = {first_value(structure.carriers, variable.sort)}
-    for symbol in symbols_of(body):
+    if is_key_probe(variable):
+        found.add(OTHER)
+    for symbol in {symbol for term in read for symbol in symbols_of(term)}:
         tables = structure.relations if symbol.result == BOOL else structure.functions
         columns = [i for i, sort in enumerate(symbol.arguments) if sort == variable.sort]
         found.update(row[i] for i in columns for row in tables[symbol] if row[i] != OTHER)
     waiting |= {variable}
+    guarded = {INT, *(sort for sort in structure.carriers if _is_guarded(structure, sort))}
+    given = sources(variable, read, outer.keys(), guarded)
 
     def values(*terms: Term) -> Iterator[list[Any]]:
         """Yield the values of some terms, for all values of their variables."""
         free = tuple(frozenset[Var]().union(*map(free_variables, terms)))
         if waiting.isdisjoint(free):
-            domains = (_domain(v, body, deciding, structure, outer, waiting) for v in free)
+            domains = (
+                _domain(v, given.terms_for(v, read), deciding, structure, outer, waiting)
+                for v in free
+            )
             for row in product(*domains):
                 yield [evaluate(t, structure, dict(zip(free, row, strict=True))) for t in terms]
 
-    given = sources(variable, (body,))
     for term in given.equals:
         found.update(value for (value,) in values(term))
     for term, column in given.members:
         found.update(row[column] for (whole,) in values(term) for row in operations.members(whole))
     for term in given.prefixes:
         found.update(part for (whole,) in values(term) for part in operations.prefixes(whole))
-    guarded = {INT, *(sort for sort in structure.carriers if _is_guarded(structure, sort))}
     for span in spans(variable, (deciding,), outer.keys(), guarded):
         if all(evaluate(c, structure, {**outer, variable: OTHER}) for c in span.conditions):
             for low, high in values(span.low, span.high):

@@ -12,10 +12,11 @@ default, and the default itself in the row with `OTHER` for the integers.
 from __future__ import annotations
 
 import math
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from typing import Final
 
+from accordant.finite.probes import generalised, is_key_probe, probe_names
 from accordant.finite.ranges import (
     Lists,
     computed_sorts,
@@ -121,9 +122,23 @@ class Sources:
     members: tuple[tuple[Term, int], ...] = ()
     prefixes: tuple[Term, ...] = ()
 
+    def terms_for(self, variable: Var, terms: Sequence[Term]) -> Sequence[Term]:
+        """Return where a variable of these sources has its own, if they were found in `terms`."""
+        if not is_key_probe(variable):
+            return terms
+        return [*terms, *self.equals, *(whole for whole, _ in self.members)]
 
-def sources(variable: Var, terms: Iterable[Term]) -> Sources:
-    """Return the sources of a guarded variable in terms whose bound variables are all distinct."""
+
+def sources(
+    variable: Var,
+    terms: Iterable[Term],
+    known: Set[Var] = frozenset(),
+    computed: Container[Sort] = (),
+) -> Sources:
+    """Return the sources of a guarded variable in terms whose bound variables are all distinct.
+
+    Other variables of `computed` sorts that are not `known` yet give way to `probes` if possible.
+    """
     columns: dict[tuple[Symbol, int], None] = {}
     equals: dict[Term, None] = {}
     members: dict[tuple[Term, int], None] = {}
@@ -135,16 +150,27 @@ def sources(variable: Var, terms: Iterable[Term]) -> Sources:
             }
         elif type(part) is Equal:
             for side, other in ((part.left, part.right), (part.right, part.left)):
-                if side == variable and not free_among((variable,), other):
+                if side == variable:
                     equals[other] = None
         elif type(part) is Operation and variable in part.arguments:
             whole, *rest = part.arguments
-            if part.operator in ("contains", "get") and not free_among((variable,), whole):
+            if part.operator in ("contains", "get"):
                 row = rest[:-1] if part.operator == "get" else rest
                 members |= {(whole, i): None for i, a in enumerate(row) if a == variable}
             elif part.operator == "prefix" and not free_among((variable,), rest[0]):
                 prefixes[rest[0]] = None
-    return Sources(tuple(columns), tuple(equals), tuple(members), tuple(prefixes))
+    names, known = probe_names(variable), known - {variable}
+
+    def usable(term: Term) -> tuple[Term, ...]:
+        general = generalised(term, known, computed, names)
+        return () if free_among((variable,), general) else (general,)
+
+    return Sources(
+        tuple(columns),
+        tuple(general for term in equals for general in usable(term)),
+        tuple((general, column) for term, column in members for general in usable(term)),
+        tuple(prefixes),
+    )
 
 
 def inputs(action: Action, sorts: Container[Sort] = (INT,)) -> tuple[Var, ...]:

@@ -12,6 +12,7 @@ from functools import partial
 
 from accordant.finite.bounds import Span, interval, prefixed, spans
 from accordant.finite.integers import sources
+from accordant.finite.probes import is_key_probe
 from accordant.model.term import INT, Symbol, Term, Var, free_variables
 from accordant.native.terms import Names, Terms
 
@@ -131,6 +132,7 @@ class Guards:
             else f"if({one})PUSH({one});"
         )
         text, most = "", inside
+        found = sources(variable, read, names.keys(), layout.computed)
 
         def gather(free: Set[Var], loop: Callable[[Names], tuple[str, int]]) -> None:
             """Gather the values of a `loop`, for all values of the `free` variables."""
@@ -141,7 +143,8 @@ class Guards:
             inner, times = dict(names), 1
             for other in unbound:
                 inner[other] = terms.fresh()
-                head, number = self._each(other, inner[other], read, holding, names, waiting)
+                own = found.terms_for(other, read)
+                head, number = self._each(other, inner[other], own, holding, names, waiting)
                 text, times = text + head, times * number
             head, number = loop(inner)
             text, most = text + head + note + "}" * (len(unbound) + 1), most + times * number
@@ -158,7 +161,6 @@ class Guards:
                 f"if({terms.expression(c, other)})" for c in span.conditions
             ) + head, number
 
-        found = sources(variable, read)
         for symbol, column in found.columns if sort != INT else ():
             gather(frozenset(), partial(self._stored, one, symbol, column))
         for term in found.equals:
@@ -169,7 +171,8 @@ class Guards:
             gather(free_variables(term), partial(self._prefixes, variable, one, term))
         for span in spans(variable, holding, names.keys(), layout.computed):
             gather(span.free, partial(between, span))
-        inside += variable in self.keys and len(waiting) == 1
+        inside += is_key_probe(variable) or (variable in self.keys and len(waiting) == 1)
+        most += is_key_probe(variable)
         at, own = terms.fresh("i"), "value_at({})" if sort == INT else "0"
         if not text:
             head = f"for(int {at}=0;{at}<{inside};{at}++){{"

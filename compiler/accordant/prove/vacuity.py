@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from accordant.deadline import Deadline, OutOfTime
 from accordant.model.system import Action, Model
 from accordant.model.term import FALSE, TRUE
+from accordant.modelcheck.bmc.symbolic_search import BeyondLimits
 from accordant.modelcheck.search import Search
 from accordant.verdict import Finding
 
@@ -71,11 +72,18 @@ def findings(
 
 def _initial_states(model: Model, search: Search, deadline: Deadline) -> list[Finding]:
     """Look for a scope with an initial state. One is enough: the others differ in size only."""
-    try:
-        if any(search.has_initial_state(scope, deadline) for scope in search.scopes):
-            return []
-    except OutOfTime:
-        message = "time ran out before an initial state was found, so the proof may be vacuous"
+    reason = ""
+    for scope in search.scopes:
+        try:
+            if search.has_initial_state(scope, deadline):
+                return []
+        except BeyondLimits as limits:
+            reason = f"no initial state was found (with {limits})"
+        except OutOfTime:
+            reason = "time ran out before an initial state was found"
+            break
+    if reason:
+        message = f"{reason}, so the proof may be vacuous"
         return [Finding("note", "vacuity_unknown", model.name, message, None)]
     tried = "; ".join(scope.describe(model) for scope in search.scopes)
     message = f"there is no initial state with {tried}"

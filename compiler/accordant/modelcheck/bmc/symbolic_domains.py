@@ -15,11 +15,13 @@ from typing import Final
 from accordant.deadline import OutOfTime
 from accordant.finite.bounds import Span, contributes, spans
 from accordant.finite.integers import sources
+from accordant.finite.probes import is_key_probe
 from accordant.model.substitute import bound_variables
-from accordant.model.system import Update
+from accordant.model.system import Action, Update
 from accordant.model.term import (
     BOOL,
     FALSE,
+    INT,
     TRUE,
     Apply,
     Ite,
@@ -30,6 +32,7 @@ from accordant.model.term import (
     Var,
     conjunction,
     disjunction,
+    free_variables,
     negation,
     subterms,
 )
@@ -58,6 +61,22 @@ def changes(update: Update, initial: Term | None) -> Term:
     return update.value if update.symbol.result == BOOL else differs(update.value)
 
 
+def has_spans(action: Action) -> bool:
+    """Whether an action has a variable that only bounds guard, so that `WIDTH` may limit it."""
+    terms = [action.guard, *(a.formula for a in action.assertions)]
+    terms += (*(u.value for u in action.updates), *(c.formula for c in action.contents))
+    terms += (c.value for c in action.contents if c.value is not None)
+    guarded = [(u.formals, changes(u, None)) for u in action.updates if u.formals]
+    for part in (part for term in terms for part in subterms(term)):
+        if isinstance(part, Quantified | Sum | Join):
+            guarded.append((part.variables, _guard(part)))
+    return any(
+        spans(variable, (guard,), free_variables(guard) - set(variables), {INT})
+        for variables, guard in guarded
+        for variable in variables
+    )
+
+
 class Domains:
     """Compiles the domains of variables in `terms`, which matter only where `guards` hold.
 
@@ -75,12 +94,17 @@ class Domains:
         self._loose = frozenset(formals).union(*map(bound_variables, terms))
         self._known = frozenset[Var]().union(*map(ground.free, terms)) - self._loose
 
-    def of(self, variable: Var, pending: frozenset[Var] = frozenset()) -> Domain:
-        """Compile a domain. Those of `pending` are being collected, so they can't be used."""
+    def of(self, variable: Var) -> Domain:
+        """Compile a domain."""
+        return self._of(variable, self._terms, frozenset())
+
+    def _of(self, variable: Var, terms: Sequence[Term], pending: frozenset[Var]) -> Domain:
+        """The domains of `pending` are being collected, so they can't be used."""
         ground = self._ground
         if variable.sort not in ground.computed:
             return lambda: list(ground.places(variable.sort))
-        found, pending = sources(variable, self._terms), pending | {variable}
+        pending |= {variable}
+        found = sources(variable, terms, self._known - pending, ground.computed)
         parts: list[tuple[frozenset[Var], Domain]] = [
             *((ground.free(t), partial(self._equal, t)) for t in found.equals),
             *((ground.free(t), partial(self._members, t, column)) for t, column in found.members),
@@ -90,12 +114,15 @@ class Domains:
         usable = []
         for free, compute in parts:
             if pending.isdisjoint(free):
-                inner = sorted(free & self._loose, key=lambda v: v.name)
-                usable.append((compute, inner, [self.of(v, pending) for v in inner]))
+                inner = sorted(free - self._known, key=lambda v: v.name)
+                domains = [self._of(v, found.terms_for(v, terms), pending) for v in inner]
+                usable.append((compute, inner, domains))
 
         def run() -> list[Place]:
             ground.check_time()
             places = [k for s, i in found.columns if s in ground.keys for k in ground.keys[s](i)]
+            if is_key_probe(variable):
+                places.append(ground.circuit.far)
             for compute, inner, domains in usable:
                 saved = [ground.value_of(v) for v in inner]
                 for row in product(*(domain() for domain in domains)):

@@ -32,6 +32,10 @@ _SIMPLER_SECONDS: Final = 3.0
 _COUNTED: Final = {"lists": "elements", "maps": "integer or list keys", "ranges": "integers"}
 
 
+class BeyondLimits(OutOfTime):
+    """There is no solution within the limits of the grounding, which the message names."""
+
+
 class SymbolicSearch:
     """Questions about the executions of up to `steps` steps; they share their unrollings."""
 
@@ -46,12 +50,12 @@ class SymbolicSearch:
     def has_initial_state(self, scope: Scope, deadline: Deadline) -> bool:
         """Return whether the scope has an initial state that satisfies the axioms.
 
-        Raises `OutOfTime` also if there is none within the limits of the grounding.
+        Raises `OutOfTime`, or `BeyondLimits` if there is none within the limits of the grounding.
         """
         unrolling = self._open(with_free_parameters(self._model, scope), deadline)
         found = unrolling.circuit.solve([], deadline)
         if not found and unrolling.circuit.limits:
-            raise OutOfTime
+            raise BeyondLimits(self._values([unrolling.scope]))
         return found
 
     def violation(self, name: str | None, deadline: Deadline) -> Reachable | None:

@@ -31,6 +31,7 @@ from accordant.model.term import Apply, Sort, Symbol, Term, Var, exists
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.smt import Node
 from accordant.modelcheck.bmc.symbolic import Cell, SymbolicGrounder, plain
+from accordant.modelcheck.bmc.symbolic_domains import has_spans
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Step
 
@@ -62,13 +63,15 @@ class Layer:
 
         arguments = self._arguments[action.name] = {}
         used = Counter[Sort]()
+        # A limit on one of its ranges must not restrict the inputs of other actions.
+        shared = {} if has_spans(action) else self._shared
         for parameter in (p for p in action.parameters if p not in definitions):
             used[parameter.sort] += 1
             key = (parameter.sort, used[parameter.sort])
-            if key not in self._shared:
-                self._shared[key] = ground.new_cell(parameter.sort)
-            arguments[parameter] = self._shared[key]
-            name(parameter, self._shared[key])
+            if key not in shared:
+                shared[key] = ground.new_cell(parameter.sort)
+            arguments[parameter] = shared[key]
+            name(parameter, shared[key])
         required = list(self._absent(action, arguments))
         for content in action.contents:
             if content.value is not None:
