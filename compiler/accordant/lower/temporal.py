@@ -51,7 +51,7 @@ def with_histories(storage: Storage, model: Model) -> Model:
     properties = list(model.properties)
     for number, property_ in enumerate(properties):
         if not symbols_of(property_.formula).isdisjoint(storage.earlier):
-            held = Symbol(f"held {property_.name}", (), BOOL, mutable=True)
+            held = Symbol(f"held {property_.name}", (), BOOL, mutable=True, kind="step")
             steps = {a.name: _step(storage, held, property_.formula, a) for a in model.actions}
             model = _extended(model, Update(held, (), TRUE), steps)
             properties[number] = replace(property_, formula=Apply(held, ()))

@@ -14,7 +14,7 @@ from accordant.finite.successors import apply, enabled, initial_structure, machi
 from accordant.finite.unbounded import Unbounded, fails
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Model
-from accordant.model.term import Var, equal
+from accordant.model.term import Apply, Term, Var, equal
 from accordant.verdict import Step, Trace
 
 
@@ -79,11 +79,22 @@ def violations(model: Model, trace: Trace) -> frozenset[str]:
 
 def is_broken(model: Model, name: str, trace: Trace) -> bool:
     """Whether a property, or an assertion of the last step, is broken where no instance ends."""
-    if any(p.name == name for p in model.properties):
-        return fails(model, name, trace.states[-1])
-    step = trace.steps[-1]
-    formula = next(a.formula for a in step.action.assertions if a.name == name)
-    parameters, state = step.action.parameters, trace.states[-2]
+    formula = next((p.formula for p in model.properties if p.name == name), None)
+    if formula is None:
+        step = trace.steps[-1]
+        asserted = next(a.formula for a in step.action.assertions if a.name == name)
+        return _fails_in(model, asserted, trace.states[-2], step)
+    if isinstance(formula, Apply) and formula.symbol.kind == "step":
+        for state, step in reversed([*zip(trace.states, trace.steps, strict=False)]):
+            for update in step.action.updates:
+                if update.symbol == formula.symbol:
+                    return _fails_in(model, update.value, state, step)
+    return fails(model, name, trace.states[-1])
+
+
+def _fails_in(model: Model, formula: Term, state: Structure, step: Step) -> bool:
+    """Whether a formula over a step's parameters is false, whatever further values there are."""
+    parameters = step.action.parameters
     values = [step.arguments[parameter] for parameter in parameters]
     # The shared subterms were evaluated in the instance: further values must not change them.
     return Unbounded(model, formula, parameters)(state, *values) is False and all(
