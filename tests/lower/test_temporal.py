@@ -128,3 +128,37 @@ def test_a_role_cannot_ask_for_the_order_of_events(tmp_path: Path) -> None:
     text = EVENTS.format(first=ONE, second="assert not repeated(output First(_))", claim="true")
     with pytest.raises(accordant.SpecError, match="a role can't use"):
         accordant.verify(written(tmp_path, text.replace("    on Note(_): pass\n", "")))
+
+
+def test_a_step_property_is_not_refuted_by_the_end_of_an_instance(tmp_path: Path) -> None:
+    text = """\
+protocol Rising
+ordered Round
+request Go
+role Node single:
+    durable round: Round
+    on request Go:
+        pick higher in Round where higher > round
+        round := higher
+safety room: exists r: Round: r > Node.round and r > old(Node.round)
+"""
+    assert accordant.explore(written(tmp_path, text), time=1).violated is None
+
+
+def test_a_check_at_the_end_of_a_run_sees_an_earlier_step(tmp_path: Path) -> None:
+    text = """\
+protocol Once
+request Go
+role Node single never crashes:
+    count: int
+    timer tick after 1 to 2
+    on start: arm tick
+    on timeout tick:
+        count += 1
+        if count < 3: arm tick
+    on request Go: pass
+safety never_leaves_zero: old(Node.count) = 0 implies Node.count = 0
+"""
+    built = accordant.build(written(tmp_path, text), output=tmp_path, unproved=True)
+    found = accordant.simulate(built.path, seeds=2, jobs=1, check="end")
+    assert "never_leaves_zero" in str(found.violation)

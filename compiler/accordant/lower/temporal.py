@@ -1,6 +1,6 @@
 """Properties of steps and of the order of events, as invariants over hidden history variables.
 
-A property with `old` becomes a Boolean that each step sets to the property's value for that step.
+A property with `old` becomes a Boolean that is true until a step violates the property.
 `a before b` and `repeated(a)` are relations that gain a row in the step that makes them true. No
 guard and no other update reads these symbols, so the protocol has the same executions as without
 them, and every engine checks such properties like any other.
@@ -101,7 +101,10 @@ def _step(storage: Storage, held: Symbol, formula: Term, action: Action) -> Upda
         _after(formula, action, _names(action)),
         lambda atom: Apply(storage.earlier.get(atom.symbol, atom.symbol), atom.arguments),
     )
-    return None if value == TRUE or action.raises else Update(held, (), value)
+    if value == TRUE or action.raises:
+        return None
+    # It stays false, since a run may be checked only now and then.
+    return Update(held, (), conjunction((Apply(held, ()), value)))
 
 
 def _recall(

@@ -35,7 +35,7 @@ INT = Sort("int value")
 SymbolKind: TypeAlias = Literal[
     "less", "zero", "owner", "the", "member", "met", "parameter",  # the fields of a `DeclaredSort`
     "variable", "phase", "sent", "requested", "output", "counted", "repeated", "before", "other",
-    "step",  # whether a property with `old` held for the latest step
+    "step",  # whether a property with `old` has held for all steps so far
     "constructor", "observer",  # the prover's symbols for an `Operation` or a `Join`
 ]  # fmt: skip
 

@@ -14,7 +14,7 @@ from accordant.finite.successors import apply, enabled, initial_structure, machi
 from accordant.finite.unbounded import Unbounded, fails
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Model
-from accordant.model.term import Apply, Term, Var, equal
+from accordant.model.term import Apply, Term, Var, conjunction, conjuncts, equal
 from accordant.verdict import Step, Trace
 
 
@@ -85,10 +85,14 @@ def is_broken(model: Model, name: str, trace: Trace) -> bool:
         asserted = next(a.formula for a in step.action.assertions if a.name == name)
         return _fails_in(model, asserted, trace.states[-2], step)
     if isinstance(formula, Apply) and formula.symbol.kind == "step":
-        for state, step in reversed([*zip(trace.states, trace.steps, strict=False)]):
-            for update in step.action.updates:
-                if update.symbol == formula.symbol:
-                    return _fails_in(model, update.value, state, step)
+        return any(
+            _fails_in(
+                model, conjunction(c for c in conjuncts(u.value) if c != formula), state, step
+            )
+            for state, step in zip(trace.states, trace.steps, strict=False)
+            for u in step.action.updates
+            if u.symbol == formula.symbol
+        )
     return fails(model, name, trace.states[-1])
 
 
