@@ -413,10 +413,15 @@ class _Statement:
         parts: list[Doc] = [Group(first)]
         for generator in generators:
             head = f"for {self.flat(generator.target)} in "
-            parts += [LINE, concat(head, self.expression(generator.iter, _INSIDE))]
+            parts += [LINE, concat(head, self.clause(generator.iter))]
             for condition in generator.ifs:
-                parts += [LINE, concat("if ", self.expression(condition, _INSIDE))]
+                parts += [LINE, concat("if ", self.clause(condition))]
         return Concat(tuple(parts))
+
+    def clause(self, node: ast.expr) -> Doc:
+        """Return what follows `in` or `if` in a comprehension; a conditional needs parentheses."""
+        inside = self.expression(node, _INSIDE)
+        return _brackets("(", inside, ")", _INSIDE) if isinstance(node, ast.IfExp) else inside
 
 
 def _rank(item: ast.expr | tuple[str, Strength]) -> Strength:
