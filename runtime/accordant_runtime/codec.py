@@ -3,7 +3,8 @@
 A message is `{"Promise": [[1, "p1"], null]}`: its name in the spec and its fields in order.
 The case of a union is written in the same way. Lists, ordered values, records and tuples are lists,
 a set is a list in a fixed order, a map one of pairs, a member of an enum is its name, `none` is
-null. On input a map in a field may also be an object, and a case without fields its bare name.
+null. On input a map in a field may also be an object, a list of fields an object with their names,
+and a case without fields its bare name.
 
 Decoding goes by the declared types, so nothing needs to be marked but the bytes among opaque
 values, `{"bytes": …}` in base 64, and the fingerprints that stand for large ones, `{"sha256": …,
@@ -267,11 +268,37 @@ class Codec:
         return self._class(shape.cases[shape.names.index(name)], fields, name)
 
     def _class(self, shape: ClassShape, data: Json, name: str) -> Any:
+        if isinstance(data, dict):
+            data = _in_order(shape.names, data, name)
         values = _expect(data, list, f"the list of `{name}`'s fields")
         if len(values) != len(shape.parts):
             fields = "1 field" if len(shape.parts) == 1 else f"{len(shape.parts)} fields"
             raise CodecError(f"`{name}` has {fields}, not {len(values)}")
         return shape.make(*(self.decode(p, v) for p, v in zip(shape.parts, values, strict=True)))
+
+
+def _in_order(names: tuple[str, ...], data: dict[str, Json], whole: str) -> list[Json]:
+    """Return the values of an object with a key for each field, in the order of the fields.
+
+    A key is the Python name of a field, or its name in the spec, which may differ in case and
+    underscores: `from` is `from_`.
+    """
+    found: dict[str, Json] = {}
+    for key, value in data.items():
+        alike = [key] if key in names else [n for n in names if _letters(n) == _letters(str(key))]
+        if len(alike) != 1:
+            known = f"its fields are: {', '.join(names)}" if names else "it has none"
+            raise CodecError(f"`{whole}` has no field {show(key):.200}; {known}")
+        if alike[0] in found:
+            raise CodecError(f"the field `{alike[0]}` of `{whole}` is there twice")
+        found[alike[0]] = value
+    if missing := [name for name in names if name not in found]:
+        raise CodecError(f"`{whole}` also needs: {', '.join(missing)}")
+    return [found[name] for name in names]
+
+
+def _letters(name: str) -> str:
+    return name.replace("_", "").lower()
 
 
 def _expect(data: Json, type_: type, what: str) -> Any:
