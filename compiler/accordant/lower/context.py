@@ -6,9 +6,11 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
+from pathlib import PurePath
 from typing import Final, assert_never
 
 from accordant.check import checked, types, walk
+from accordant.diagnostics import Span
 from accordant.lower import values
 from accordant.lower.descriptions import described
 from accordant.lower.packing import Packer, unpack
@@ -45,16 +47,39 @@ INDEX: Final = "index in range"
 
 @dataclass(frozen=True, slots=True)
 class Need:
-    """Evaluation raises unless `condition` holds; it gets there if all of `given` hold."""
+    """Evaluation raises unless `condition` holds; it gets there if all of `given` hold.
+
+    `span` is the expression that would raise; `called`: it stands in the body of a function.
+    """
 
     what: str
     condition: Term
     given: tuple[Term, ...] = ()
+    span: Span | None = None
+    called: bool = False
 
     def under(self, given: Term, variables: Sequence[Var] = ()) -> Need:
         """Return the need of evaluating for all values of `variables` that satisfy `given`."""
         inner = replace(self, given=(given, *self.given))
-        return Need(self.what, forall(variables, inner.formula)) if variables else inner
+        if variables:
+            return replace(self, condition=forall(variables, inner.formula), given=())
+        return inner
+
+    def within(self, function: Span) -> Need:
+        """Return the need of a call; it may come from the function or from an argument."""
+        span = self.span
+        if span is None or span.source.path != function.source.path:
+            return self
+        inside = function.line <= span.line <= function.end_line
+        return replace(self, called=True) if inside else self
+
+    def name(self, statement: Span) -> str:
+        """Return the name of the obligation, up to the line of the statement."""
+        if self.span is None or not self.called:
+            return self.what
+        path = self.span.source.path
+        file = "" if path == statement.source.path else f" of {PurePath(path).name}"
+        return f"{self.what} for {self.span.text} at line {self.span.line}{file}, called"
 
     @property
     def formula(self) -> Term:
@@ -150,10 +175,10 @@ class Context(ABC):
         """Return formulas that hold wherever the value of the present operand matters."""
         return {part for condition in self.reached for part in conjuncts(condition)}
 
-    def need(self, what: str, condition: Term) -> None:
+    def need(self, what: str, condition: Term, span: Span | None = None) -> None:
         """Note that evaluation raises here unless `condition` holds."""
         if condition != TRUE:
-            self.needs.append(Need(what, condition))
+            self.needs.append(Need(what, condition, span=span))
 
     def unknown(self, condition: Term) -> Term:
         """Return a condition without the conjuncts that are facts."""

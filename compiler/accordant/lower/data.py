@@ -73,7 +73,7 @@ def lower_data(scope: Context, node: Data) -> SymbolicValue:
             return Scalar(length(scope.term(node.list)))
         case checked.Element():
             whole, index = scope.term(node.list), scope.term(node.index)
-            scope.need(INDEX, _valid(scope, whole, index))
+            scope.need(INDEX, _valid(scope, whole, index), node.span)
             return scope.shared(scope.element_at(whole, index), "element")
         case checked.Slice():
             whole = scope.term(node.list)

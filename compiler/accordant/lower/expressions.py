@@ -154,7 +154,10 @@ class Scope(Context):
             case checked.Call():
                 for argument in filter(has_index, expression.arguments):
                     self.value(argument)  # code evaluates it even if the function doesn't use it
-                return self.shared(self.value(expression.value), expression.function.name)
+                function, first = expression.function, len(self.needs)
+                result = self.shared(self.value(expression.value), function.name)
+                self.needs[first:] = [need.within(function.span) for need in self.needs[first:]]
+                return result
             case checked.Conditional():
                 condition = self.formula(expression.condition)
                 with self.given(condition):

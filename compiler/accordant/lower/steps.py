@@ -222,7 +222,8 @@ class StepScope(Scope):
         """Turn the needs of the present statement into obligations."""
         for need in self.needs:
             assert self._at is not None
-            self._assert(need.what, need.under(self._path).formula, self._at, evaluated=True)
+            formula = need.under(self._path).formula
+            self._assert(need.name(self._at), formula, self._at, evaluated=True)
         self.needs.clear()
 
     def decide(self, condition: Term, span: Span) -> None:
