@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
-from accordant.check.types import EnumType, OptionType, RecordType, TupleType, Type, UnionType
+from accordant.check.types import BOOL, EnumType, OptionType, RecordType, TupleType, Type, UnionType
 from accordant.diagnostics import Code, Diagnostics
 from accordant.syntax import tree
 
@@ -30,13 +30,17 @@ _Row = tuple[_Shape | None, ...]
 def as_if(node: tree.Match) -> tree.If:
     """Return the `if` that tests the cases in order."""
     cases, otherwise = node.cases, None
-    if len(cases) > 1 and _is_wildcard(cases[-1].pattern):
+    if len(cases) > 1 and _is_wildcard(cases[-1].pattern) and cases[-1].guard is None:
         cases, otherwise = cases[:-1], cases[-1].body
-    branches = tuple(
-        tree.Branch(tree.IsExpression(node.subject, c.pattern, c.pattern.span), c.body, c.span)
-        for c in cases
-    )
+    branches = tuple(tree.Branch(_test(node.subject, c), c.body, c.span) for c in cases)
     return tree.If(branches, otherwise, node.span)
+
+
+def _test(subject: tree.Expression, case: tree.Case) -> tree.Expression:
+    test, guard = tree.IsExpression(subject, case.pattern, case.pattern.span), case.guard
+    if guard is None or _is_wildcard(case.pattern):
+        return guard or test
+    return tree.BinaryExpression("and", test, guard, guard.span, test.span.to(guard.span))
 
 
 def check_cases(node: tree.Match, type_: Type, diagnostics: Diagnostics) -> None:
@@ -44,7 +48,7 @@ def check_cases(node: tree.Match, type_: Type, diagnostics: Diagnostics) -> None
     rows: list[_Row] = []
     for case in node.cases:
         row = (_shape(case.pattern, type_),)
-        catch_all = case is node.cases[-1] and _is_wildcard(case.pattern)
+        catch_all = case is node.cases[-1] and _is_wildcard(case.pattern) and case.guard is None
         if not catch_all and next(_uncovered(row, rows, (type_,)), None) is None:
             diagnostics.error(
                 Code.BAD_MATCH,
@@ -52,7 +56,8 @@ def check_cases(node: tree.Match, type_: Type, diagnostics: Diagnostics) -> None
                 case.pattern.span,
                 "the first case that matches is taken: move this one up, or remove it",
             )
-        rows.append(row)
+        if case.guard is None:  # a guard may be false
+            rows.append(row)
     missing = [_text(row[0]) for row in islice(_uncovered((None,), rows, (type_,)), _SHOWN + 1)]
     if missing:
         shown = ", ".join(f"`{text}`" for text in missing[:_SHOWN])
@@ -81,7 +86,7 @@ def _constructors(type_: Type) -> dict[str, tuple[Type, ...]]:
         case TupleType(parts=parts):
             return {"": parts}
         case _:
-            return {}
+            return {"true": (), "false": ()} if type_ == BOOL else {}
 
 
 def _shape(pattern: tree.Pattern | None, type_: Type) -> _Shape | None:
@@ -98,6 +103,8 @@ def _shape(pattern: tree.Pattern | None, type_: Type) -> _Shape | None:
             name, parts = "some", [pattern.content]
         case tree.NonePattern():
             name, parts = "none", []
+        case tree.LiteralPattern():
+            return _Shape(str(pattern.value).lower(), ())
         case _:
             return None
     return _Shape(name, tuple(map(_shape, parts, constructors[name])))
@@ -113,7 +120,10 @@ def _uncovered(wanted: _Row, rows: Sequence[_Row], types: tuple[Type, ...]) -> I
         for rest in _uncovered(wanted[1:], [row[1:] for row in rows], types[1:]):
             yield (None, *rest)
     else:
-        for name, parts in _constructors(types[0]).items():
+        # Numbers have no end: they split into those that are mentioned, and all others.
+        mentioned = [row[0].name for row in (wanted, *rows) if row[0] is not None]
+        constructors = _constructors(types[0]) or dict.fromkeys((*mentioned, "_"), ())
+        for name, parts in constructors.items():
             count = len(parts)
             inner = [found for row in rows if (found := _opened(row, name, count)) is not None]
             if (opened := _opened(wanted, name, count)) is not None:

@@ -136,6 +136,15 @@ class Expressions(Surroundings):
                     if isinstance(node, tree.Generator)
                     else "only the `key` of `min` and `max` can be a `lambda`",
                 )
+            case tree.KeywordArgument(name=name):
+                if hint is not None and broken(hint):
+                    return failure(node.span)
+                return self.error(
+                    Code.UNKNOWN_FIELD,
+                    f"`{name.text}=` can't name an argument here",
+                    name.span,
+                    f"remove it, or put the value in parentheses: `({node.value.span.text})`",
+                )
             case tree.Quantifier():
                 return formulas.quantifier(self, node)
             case tree.Comprehension():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Literal, cast
 
-from accordant.check import checked, lists
+from accordant.check import checked, keywords, lists
 from accordant.check.failure import ERROR, agree, broken
 from accordant.check.mode import Mode
 from accordant.check.operators import failure_of_type
@@ -193,18 +193,18 @@ def _arguments(
     node: tree.SentExpression,
     subject: checked.Message | checked.Request | checked.Output,
 ) -> tuple[checked.Expression | None, ...]:
-    if len(node.arguments) != len(subject.fields):
-        place.wrong_count(
-            subject.name,
-            tuple((f.name, f.type) for f in subject.fields),
-            len(node.arguments),
-            node.span,
-            subject.span,
-        )
+    fields = tuple((f.name, f.type) for f in subject.fields)
+    arguments = keywords.in_order(place, subject.name, fields, node.arguments, node.span)
+    if arguments is None or len(arguments) != len(fields):
+        if arguments is not None:
+            place.wrong_count(subject.name, fields, len(arguments), node.span, subject.span)
         return tuple(None for _ in subject.fields)
     return tuple(
-        None if argument is None else place.check(argument, field.type)
-        for argument, field in zip(node.arguments, subject.fields, strict=True)
+        None
+        if argument is None
+        or (isinstance(argument, tree.NameExpression) and argument.name.text == "_")
+        else place.check(argument, field.type)
+        for argument, field in zip(arguments, subject.fields, strict=True)
     )
 
 

@@ -3,7 +3,8 @@
 The order in which a set's elements come is not fixed, and in the model there is no order at
 all. A body is sound if each of its writes either goes to an entry that belongs to the round
 (its keys contain every name of the loop's pattern) or is of a kind that the rounds share
-without conflict: all of them add to a set, or all remove from it.
+without conflict: all of them add to a set, or all remove from it. Integers that are only added
+to and subtracted from leave the loop as sums (`sums`).
 """
 
 from __future__ import annotations
@@ -13,8 +14,11 @@ from dataclasses import dataclass
 from itertools import combinations
 from typing import TypeAlias, assert_never
 
-from accordant.check import checked, walk
-from accordant.check.types import INT, ListType
+from msgspec.structs import replace
+
+from accordant.check import checked, sums, walk
+from accordant.check.bindings import Scope
+from accordant.check.types import INT, ListType, RecordType, TupleType
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 
 
@@ -51,6 +55,82 @@ def check_loops(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -
                 check_loops(block, diagnostics)
 
 
+def resolve_loops(body: sums.Block, scope: Scope, diagnostics: Diagnostics) -> sums.Block:
+    """Check the loops of a block like `check_loops`; return it with their sums taken out."""
+    found: list[checked.Statement] = []
+    for statement in body:
+        if isinstance(statement, checked.If):
+            branches = tuple(
+                replace(branch, body=resolve_loops(branch.body, scope, diagnostics))
+                for branch in statement.branches
+            )
+            otherwise = resolve_loops(statement.otherwise, scope, diagnostics)
+            found.append(replace(statement, branches=branches, otherwise=otherwise))
+        elif isinstance(statement, checked.For) and (summed := _summed(statement)):
+            check_loops(sums.replaced((statement,), summed, _only_reading), diagnostics)
+            valid = not diagnostics.has_errors
+            found += sums.extracted(statement, summed, scope) if valid else (statement,)
+        else:
+            check_loops((statement,), diagnostics)
+            found.append(statement)
+    return tuple(found)
+
+
+def _summed(loop: checked.For) -> list[checked.Variable]:
+    """Return the variables that a loop only adds to or subtracts from, if it fails as it stands."""
+    conflicts = Diagnostics()
+    check_loops((loop,), conflicts)
+    if not conflicts.items:
+        return []
+    added: list[checked.Variable] = []
+    others: list[checked.Variable] = []
+    for statement in walk.all_statements(loop.body):
+        read = walk.own_expressions(statement)
+        if isinstance(statement, checked.Perform):  # its code is shared with other callers
+            inner = walk.all_statements(statement.body)
+            others += [one.variable for one in inner if isinstance(one, checked.Assign)]
+        elif isinstance(statement, checked.Assign):
+            change = sums.change(statement)
+            # The keys of a ghost may be formulas, which code can't iterate over.
+            if change is None or (statement.ghost and statement.keys):
+                others.append(statement.variable)
+            else:
+                added.append(statement.variable)
+                read = (*statement.keys, change.right)
+        parts = (part for expression in read for part in walk.everything(expression))
+        others += [part.variable for part in parts if isinstance(part, checked.Read)]
+    return [variable for variable in added if variable not in others]
+
+
+def _only_reading(statement: checked.Assign) -> sums.Block:
+    """Return a statement that reads what an addition does, other than its target."""
+    change = sums.change(statement)
+    assert change is not None
+    parts = (*statement.keys, change.right)
+    value = checked.TupleValue(TupleType(tuple(p.type for p in parts)), parts, statement.span)
+    return (checked.Let(checked.IgnorePattern(value.type), value, statement.span),)
+
+
+def _instead_of(statement: checked.Assign) -> str:
+    """Return what to write instead of an assignment that the iterations would share."""
+    name, type_ = statement.variable.name, statement.value.type
+    if isinstance(type_, ListType):
+        return "build the list once, with `[e for x in xs where c]`"
+    if type_ == INT and sums.change(statement) is None:
+        return "add to it with `+=`, or assign it once, outside the loop"
+    if statement.keys and (isinstance(type_, RecordType) or (type_ == INT and statement.ghost)):
+        return (
+            "loop over the set of keys, `for k in {KEY for x in s}:`, and change each entry once, "
+            "for example by `sum(e for x in s where KEY = k)`"
+        )
+    if type_ == INT:
+        return (
+            f"`+=` and `-=` add up if the loop uses `{name}` in no other way and not in a "
+            f"procedure; to read it, write `let previous = {name}` ahead of the loop"
+        )
+    return "assign the entry of a map whose key contains the loop variables, or add to a set"
+
+
 def _too_deep(body: tuple[checked.Statement, ...], levels: int) -> checked.For | None:
     """Return a loop that has so many loops around it, if there is one in this block."""
     for statement in body:
@@ -79,6 +159,10 @@ def _loop(loop: checked.For, diagnostics: Diagnostics) -> None:
     for statement in walk.all_statements(loop.body):
         for expression in walk.own_expressions(statement):
             reads += _reads(expression)
+    # The target of `x += e` is reported as a write.
+    shared = (sums.change(write.statement) for write in writes if not write.own)
+    targets = [change.left for change in shared if change is not None]
+    reads = [(read, span) for read, span in reads if not any(read is one for one in targets)]
     repeats = any(  # a list may have an element twice, and two iterations then share an entry
         isinstance(statement, checked.For) and isinstance(statement.domain.type, ListType)
         for statement in walk.all_statements((loop,))
@@ -186,13 +270,7 @@ def _writes(
                         diagnostics,
                         "the iterations of this loop would overwrite each other's value",
                         statement.span,
-                        "iterations run in parallel: add the total once, with `sum(e for x in s)`"
-                        if statement.value.type == INT
-                        else "iterations run in parallel: build the list once, with "
-                        "`[e for x in xs where c]`"
-                        if isinstance(statement.value.type, ListType)
-                        else "iterations run in parallel: assign the entry of a map whose key "
-                        "contains the loop variables, or add to a set",
+                        f"iterations run in parallel: {_instead_of(statement)}",
                     )
             case checked.For(body=inner):
                 found += _writes(inner, _union(names, _names(statement)), diagnostics)

@@ -8,6 +8,7 @@ from typing import cast
 from accordant.check import bounds, checked, integers, lists, maps, patterns, sets, temporal
 from accordant.check.failure import ERROR, agree, broken
 from accordant.check.mode import Mode
+from accordant.check.suggestions import NOTHING
 from accordant.check.surroundings import Surroundings
 from accordant.check.types import (
     BOOL,
@@ -91,6 +92,8 @@ def _comparison(place: Surroundings, node: tree.BinaryExpression) -> checked.Exp
             node.span,
             help_,
         )
+    if operator not in ("=", "!=") and isinstance(left.type, SetType):
+        return sets.included(place, operator, left, right, node.span)
     if operator not in ("=", "!=") and not has_order(left.type):
         labels: tuple[Label, ...] = ()
         if isinstance(left.type, OpaqueType | EnumType | RoleType | RecordType):
@@ -265,14 +268,19 @@ def _in_state(place: Surroundings, node: tree.IsExpression, name: tree.Name) -> 
         patterns.unknown(place, name, type_)
         return failure_of_type(node.span)
     if not isinstance(subject.type, RoleType):
+        meant = patterns.respelled(name.text, subject.type)
         return place.error(
             Code.TYPE_MISMATCH,
             f"only a node can be in a state, and this is of type {subject.type}",
             node.subject.span,
             f"write `{node.subject.span.text} includes {name.text}`"
             if isinstance(place.symbols.declarations.names.get(name.text), tree.QuorumDeclaration)
-            else f"it is an option: write `is some {name.text}`"
+            else f"write `{meant}` instead of `{name.text}`"
+            if meant is not None
+            else f"it is an option: compare with `= some {name.text}`, or match with `is some x`"
             if isinstance(subject.type, OptionType)
+            else "only an option can be `none`: declare it as `option T`"
+            if name.text in NOTHING
             else f"to compare values, write `= {name.text}`",
         )
     if place.symbols.is_phase(subject.type, name.text):

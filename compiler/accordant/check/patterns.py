@@ -10,13 +10,17 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from accordant.check import checked, walk
+from accordant.check import bounds, checked, walk
 from accordant.check.failure import broken, failure
-from accordant.check.suggestions import count_of, suggest_or_list
+from accordant.check.mode import Mode
+from accordant.check.suggestions import LITERALS, count_of, suggest_or_list
 from accordant.check.surroundings import Surroundings, all_of, names_case
 from accordant.check.types import (
+    BOOL,
+    INT,
     EnumType,
     OptionType,
+    OrderedType,
     RecordType,
     TupleType,
     Type,
@@ -38,7 +42,9 @@ def construct(
     case = case_named(union, node.function.text)
     assert case is not None
     place.symbols.declarations.note_part(node.function, union.name)
-    parts = place.arguments(case.name, case.fields, node.arguments, node.span, case.span)
+    parts = place.arguments(
+        case.name, case.fields, node.arguments, node.span, case.span, compares=False
+    )
     return checked.UnionValue(union, case, parts, node.span)
 
 
@@ -68,6 +74,8 @@ def matched(
             return _name(place, value, name)
         case _ if broken(type_):
             return _failed(place, _parts(pattern))
+        case tree.LiteralPattern() if _has_literal(type_, pattern.value):
+            return [_equals(place, value, pattern)]
         case tree.NonePattern() if isinstance(type_, OptionType):
             return [is_none(value, span)]
         case tree.SomePattern() if isinstance(type_, OptionType):
@@ -97,6 +105,36 @@ def matched(
             return _failed(place, _parts(pattern))
 
 
+def _has_literal(type_: Type, literal: int) -> bool:
+    if isinstance(literal, bool):
+        return type_ == BOOL
+    return type_ == INT or (isinstance(type_, OrderedType) and literal >= 0)
+
+
+def _equals(
+    place: Surroundings, value: checked.Expression, pattern: tree.LiteralPattern
+) -> checked.Expression:
+    span, literal = pattern.span, pattern.value
+    if isinstance(literal, bool):
+        return checked.Compare("=", value, checked.BoolValue(literal, span), span)
+    number = place.check(tree.IntLiteral(literal, span), value.type)
+    if place.mode is Mode.FORMULA:
+        return bounds.compared("=", value, number, span)
+    return checked.Compare("=", value, number, span)
+
+
+def respelled(name: str, type_: Type) -> str | None:
+    """Return the pattern for a value of this type that a name was probably meant to be."""
+    literal = LITERALS.get(name)
+    if not isinstance(type_, OptionType):
+        if isinstance(type_, EnumType | UnionType):
+            return name if name in _alternatives(type_) else None
+        return literal if type_ == BOOL and literal != "none" else None
+    if (inner := respelled(name, type_.content)) is not None:
+        return f"some {inner}"
+    return "none" if literal == "none" else "some" if name == "Some" else None
+
+
 def _parts(pattern: tree.Pattern) -> tuple[tree.Pattern, ...]:
     if isinstance(pattern, tree.SomePattern) and pattern.content is not None:
         return (pattern.content,)
@@ -123,10 +161,15 @@ def _name(
         return [checked.Compare("=", value, checked.EnumValue(type_, text, name.span), name.span)]
     if isinstance(type_, EnumType) and text[0].isupper():
         unknown(place, name, type_)
-    elif isinstance(type_, OptionType) and text[0].isupper() and not broken(type_):
+    elif not broken(type_) and not place.scope.find(text) and _is_no_binder(text, type_):
+        meant = respelled(text, type_)
+        help_ = f"write `{meant}`"
+        if meant is None:
+            help_ = "a name to bind begins in lower case; compare it in a condition or a guard"
+        elif isinstance(type_, OptionType):
+            help_ = f"it is an option: {help_}"
         message = f"`{text}` can't match a value of type {type_}"
-        meant = "none" if text == "None" else f"some {text}"
-        place.error(Code.BAD_PATTERN, message, name.span, f"it is an option: write `{meant}`")
+        place.error(Code.BAD_PATTERN, message, name.span, help_)
     elif (bound := place.scope.find(text)) is not None:
         place.error(
             Code.SHADOWED_NAME,
@@ -138,6 +181,11 @@ def _name(
     elif text != "_" and not (broken(type_) and text in place.symbols.declarations.members):
         place.scope.alias(name, value, place.diagnostics)
     return []
+
+
+def _is_no_binder(name: str, type_: Type) -> bool:
+    """Whether a name in a pattern looks like a value: `True`, `LIMIT`, `null` for an option."""
+    return name[0].isupper() or (name in LITERALS and isinstance(type_, OptionType))
 
 
 def _alternatives(type_: EnumType | UnionType) -> Sequence[str]:

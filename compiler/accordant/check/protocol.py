@@ -94,6 +94,7 @@ def survey(
     diagnostics.items.extend(found.sorted())
     if found.has_errors:
         return None, final.declarations
+    diagnostics.items.extend(final.symbols.warnings.values())
     report_unused(result, final.declarations, diagnostics)
     report_silent(result, diagnostics)
     report_starvation(result, diagnostics)

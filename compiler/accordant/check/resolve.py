@@ -32,6 +32,7 @@ from accordant.check.types import (
     components,
     has_collection,
     has_default,
+    is_flat,
 )
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
@@ -336,6 +337,30 @@ class Types:
             )
             return ERROR
         return found
+
+    def flat(
+        self,
+        expression: tree.TypeExpression,
+        what: str,
+        *,
+        option: bool,
+        quorum: bool,
+        sets: bool = False,
+    ) -> Type:
+        """Like `value`, for a flat type, or an option or set where `option` or `sets` allows it."""
+        found = self.value(expression, what, quorum=quorum)
+        allowed = (option and isinstance(found, OptionType)) or (
+            sets and isinstance(found, SetType)
+        )
+        if broken(found) or is_flat(found) or allowed:
+            return found
+        choices = ["flat", *["an option"] * option, *["a set"] * sets]
+        self.unsupported(
+            f"{what} can't be of type {found}",
+            expression.span,
+            f"it must be {' or '.join(choices)}",
+        )
+        return ERROR
 
     def fields(
         self, parameters: tuple[tree.Parameter, ...], what: str, *, compound: bool

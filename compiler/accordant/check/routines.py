@@ -9,7 +9,7 @@ from accordant.check import checked
 from accordant.check.declarations import Routine, routines_of
 from accordant.check.expressions import Expressions
 from accordant.check.failure import ERROR, broken
-from accordant.check.loops import check_loops
+from accordant.check.loops import resolve_loops
 from accordant.check.mentions import nodes
 from accordant.check.mode import Mode
 from accordant.check.resolve import mentions_quorum
@@ -142,6 +142,6 @@ class Routines:
                 )
         nobody = code.scope.anonymous("_", ERROR, declaration.span)
         body = Statements(symbols, role, code, nobody).block(declaration.body)
-        check_loops(body, symbols.diagnostics)
+        body = resolve_loops(body, code.scope, symbols.diagnostics)
         name = declaration.name.text
         return checked.Procedure(name, parameters, body, declaration.doc, declaration.span)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal, cast
 
-from accordant.check import checked
+from accordant.check import checked, keywords
 from accordant.check.expressions import Expressions
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
@@ -283,20 +283,34 @@ class _ScenarioCheck:
     ) -> tuple[checked.Expression | None, ...]:
         if not written.arguments:
             return (None,) * len(event.fields)
-        if len(written.arguments) != len(event.fields):
-            parameters = tuple((f.name, f.type) for f in event.fields)
-            given = len(written.arguments)
-            self.place.wrong_count(event.name, parameters, given, written.span, event.span)
-            for argument in written.arguments:
+        parameters = tuple((f.name, f.type) for f in event.fields)
+        arguments = keywords.in_order(
+            self.place, event.name, parameters, written.arguments, written.span, compares=False
+        )
+        if arguments is None:
+            return (None,) * len(event.fields)
+        if len(arguments) != len(event.fields):
+            self.place.wrong_count(event.name, parameters, len(arguments), written.span, event.span)
+            for argument in arguments:
                 self._value(argument, ERROR)
             return (None,) * len(event.fields)
         return tuple(
             None if _is_any(argument) else self._value(argument, declared.type)
-            for argument, declared in zip(written.arguments, event.fields, strict=True)
+            for argument, declared in zip(arguments, event.fields, strict=True)
         )
 
     def _value(self, node: tree.Expression, type_: Type) -> checked.Expression:
         """Return what is written for a value of `type_`; a name not known yet is bound to it."""
+        if isinstance(node, tree.CallExpression):
+            name = node.function
+            made = case_named(type_, name.text) if isinstance(type_, UnionType) else type_
+            if isinstance(made, RecordType) and made.name == name.text:
+                ordered = keywords.in_order(
+                    self.place, made.name, made.fields, node.arguments, node.span, compares=False
+                )
+                if ordered is None:
+                    return failure(node.span)
+                node = tree.CallExpression(name, ordered, node.span, node.node)
         match node:
             case tree.NameExpression(name=name) if name.text == "_":
                 return checked.Local(self.place.scope.anonymous("_", type_, name.span), node.span)

@@ -5,11 +5,11 @@ Behind the operator stands an element or another set, whose type tells them apar
 
 from __future__ import annotations
 
-from accordant.check import checked, integers, lists, numerals
+from accordant.check import checked, integers, lists, numerals, walk
 from accordant.check.failure import ERROR, agree, broken, failure
-from accordant.check.surroundings import Surroundings
+from accordant.check.surroundings import Surroundings, all_of
 from accordant.check.types import INT, ListType, MapType, OrderedType, SetType, Type
-from accordant.diagnostics import Code
+from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 
 
@@ -77,6 +77,35 @@ def change_of(
         )
         return None
     return of_element, value
+
+
+def included(
+    place: Surroundings,
+    operator: str,
+    left: checked.Expression,
+    right: checked.Expression,
+    span: Span,
+) -> checked.Expression:
+    """Return `a <= b`, `a < b`, `a >= b` or `a > b` of sets, as quantifiers."""
+    small, large = (left, right) if operator.startswith("<") else (right, left)
+    for part in (*walk.everything(small), *walk.everything(large)):
+        if isinstance(part, checked.AskValue):
+            help_ = f"first write `let answer = {part.span.text}`"
+            return place.error(Code.NOT_EXECUTABLE, "a question can't be asked here", span, help_)
+
+    def subset(a: checked.Expression, b: checked.Expression) -> checked.Expression:
+        assert isinstance(a.type, SetType)
+        each = place.scope.anonymous("element", a.type.element, span)
+        member = checked.Member(checked.Local(each, span), b, span)
+        return checked.QuantifiedIn("forall", each, None, a, member, span)
+
+    tests = [subset(small, large)]
+    if any(isinstance(part, checked.Element) for part in walk.everything(large)):
+        # Its indexes must be in range even if `small` is empty.
+        tests.insert(0, subset(large, large))
+    if not operator.endswith("="):
+        tests.append(checked.Not(subset(large, small), span))
+    return all_of(tests)
 
 
 def _no_set(

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from accordant.check.types import ListType, MapType, SetType, Type
+from accordant.check.keywords import as_keyword
+from accordant.check.types import ListType, MapType, RecordType, SetType, Type
 from accordant.syntax import tree
 
 FUNCTIONS: Final = {
@@ -40,7 +41,9 @@ _METHODS: Final[dict[type, dict[tuple[str, int], str]]] = {
         ("union", 1): "write `{s} + {0}`",
         ("difference", 1): "write `{s} - {0}`",
         ("intersection", 1): "write `{{e in {s} where e in {0}}}`",
-        ("issubset", 1): "write `all(e in {0} for e in {s})`",
+        ("issubset", 1): "write `{s} <= {0}`",
+        ("issuperset", 1): "write `{s} >= {0}`",
+        ("isdisjoint", 1): "write `all(e not in {0} for e in {s})`",
         ("append", 1): "write `{s} += {0}`",
         ("copy", 0): _COPY,
     },
@@ -83,6 +86,10 @@ def for_method(type_: Type, call: tree.CallExpression) -> str | None:
     assert call.node is not None
     arguments = [argument.span.text for argument in call.arguments]
     name = call.function.text
+    if isinstance(type_, RecordType) and name in ("_replace", "replace", "copy"):
+        new = {k.name.text: k.value.span.text for k in map(as_keyword, call.arguments) if k}
+        parts = (new.get(field, f"{call.node.span.text}.{field}") for field, _ in type_.fields)
+        return f"build a new record: `{type_}({', '.join(parts)})`"
     if isinstance(type_, ListType) and name == "pop" and arguments in (["0"], ["-1"]):
         name, arguments = "popleft" if arguments == ["0"] else "pop", []
     text = _METHODS.get(type(type_), {}).get((name, len(arguments)))

@@ -133,7 +133,9 @@ class Statements:
         subject = self.code.as_formula().glance(node.subject)
         if broken(subject.type):
             subject = self.code.asking(True).infer(node.subject)
-        if not isinstance(subject.type, UnionType | EnumType | OptionType | TupleType | RecordType):
+        literals = any(isinstance(case.pattern, tree.LiteralPattern) for case in node.cases)
+        compound = UnionType | EnumType | OptionType | TupleType | RecordType
+        if not literals and not isinstance(subject.type, compound):
             if not broken(subject.type):
                 message = (
                     f"`match` takes a union, enum or option, and this is of type {subject.type}"

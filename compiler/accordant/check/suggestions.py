@@ -9,6 +9,13 @@ from difflib import get_close_matches
 NOTHING = frozenset(["null", "nil", "None", "NULL", "Null", "undefined"])
 """What other languages call `none`."""
 
+LITERALS = {
+    **dict.fromkeys(NOTHING, "none"),
+    **dict.fromkeys(("True", "TRUE"), "true"),
+    **dict.fromkeys(("False", "FALSE"), "false"),
+}
+"""The literals of other languages, which are names in this one."""
+
 
 def suggest(name: str, candidates: Iterable[str]) -> str | None:
     """Return "did you mean `x`?" for the candidate nearest to `name`, if one is near.

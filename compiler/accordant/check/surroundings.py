@@ -13,17 +13,18 @@ from dataclasses import dataclass, replace
 from functools import reduce
 from typing import Self, assert_never
 
-from accordant.check import checked, walk
+from accordant.check import checked, keywords, walk
 from accordant.check.bindings import Scope
 from accordant.check.failure import ERROR, agree, broken, failure
 from accordant.check.mode import Mode
-from accordant.check.suggestions import count_of, snake_case
+from accordant.check.suggestions import LITERALS, count_of, snake_case
 from accordant.check.symbols import Symbols
 from accordant.check.types import (
     BOOL,
     INT,
     EnumType,
     ListType,
+    MapType,
     OptionType,
     RecordType,
     RoleType,
@@ -122,6 +123,12 @@ class Surroundings(ABC):
             help_ = f"write `set({node.span.text})`"
         elif expected == BOOL and isinstance(found.type, ListType):
             help_ = f"write `{node.span.text} != []`"
+        elif expected == BOOL and isinstance(found.type, SetType | MapType):
+            help_ = f"write `{node.span.text} != {{}}`"
+        elif expected == BOOL and isinstance(found.type, OptionType):
+            help_ = f"write `{node.span.text} is some`"
+        elif expected == BOOL and found.type == INT and not isinstance(found, checked.IntValue):
+            help_ = f"write `{node.span.text} != 0`"
         elif expected == ListType(INT) and isinstance(found, checked.Interval):
             help_ = f"write `[i for i in {node.span.text}]`"
         elif isinstance(expected, RecordType) and isinstance(found.type, TupleType):
@@ -229,13 +236,16 @@ class Surroundings(ABC):
                     return self._refutable(pattern, type_, tests)
                 if isinstance(type_, UnionType) and names_case(name.text, type_):
                     return self._refutable(pattern, type_, tests)
+                self._warn_of_literal(name, type_)
                 return checked.BindPattern(self.scope.bind(name, type_, self.diagnostics))
             case tree.CasePattern(name=name) if isinstance(type_, RecordType) and (
                 name.text == type_.name
             ):
                 self.symbols.declarations.note(name)
                 return self.pattern(tree.TuplePattern(pattern.parts, pattern.span), type_, tests)
-            case tree.CasePattern() | tree.SomePattern() | tree.NonePattern():
+            case (
+                tree.CasePattern() | tree.SomePattern() | tree.NonePattern() | tree.LiteralPattern()
+            ):
                 return self._refutable(pattern, type_, tests)
             case tree.TuplePattern(parts=parts):
                 types: tuple[Type, ...] = (ERROR,) * len(parts)
@@ -266,12 +276,28 @@ class Surroundings(ABC):
             case _:
                 assert_never(pattern)
 
+    def _warn_of_literal(self, name: tree.Name, type_: Type) -> None:
+        """Warn of a pattern such as `True`, which binds a name."""
+        if name.text in LITERALS and (name.text[0].isupper() or isinstance(type_, OptionType)):
+            literal = LITERALS[name.text]
+            fits = isinstance(type_, OptionType) if literal == "none" else type_ == BOOL
+            self.symbols.warn(
+                Code.LITERAL_AS_NAME,
+                f"`{name.text}` is a new name here, and matches every value",
+                name.span,
+                f"for the literal, write `{literal}`"
+                if fits
+                else "choose another name; an empty option is tested with `is none`",
+            )
+
     def _refutable(
         self, pattern: tree.Pattern, type_: Type, tests: list[checked.Expression] | None
     ) -> checked.Pattern:
         """Bind the whole value, and add the conditions under which it matches to `tests`."""
         text, mark = pattern.span.text, len(self.diagnostics.items)
         noun = snake_case(type_.name) if isinstance(type_, EnumType | UnionType) else "option"
+        if isinstance(pattern, tree.LiteralPattern):
+            noun = "value"
         binding = self.scope.anonymous(f"{noun} {len(tests or ()) + 1}", type_, pattern.span)
         value = checked.Local(binding, pattern.span)
         if isinstance(pattern, tree.SomePattern) and isinstance(type_, OptionType):
@@ -372,8 +398,17 @@ class Surroundings(ABC):
         arguments: tuple[tree.Expression, ...],
         span: Span,
         declared: Span,
+        *,
+        compares: bool = True,
     ) -> tuple[checked.Expression, ...]:
-        """Return the arguments for `parameters`; report it if there are too few or many."""
+        """Return the arguments for `parameters`; report it if there are too few or many.
+
+        `compares`: see `keywords.in_order`.
+        """
+        ordered = keywords.in_order(self, name, parameters, arguments, span, compares=compares)
+        if ordered is None:
+            return tuple(failure(span) for _ in parameters)
+        arguments = ordered
         if len(arguments) != len(parameters):
             self.wrong_count(name, parameters, len(arguments), span, declared)
             for argument in arguments:

@@ -18,7 +18,7 @@ from accordant.check.resolve import Types
 from accordant.check.suggestions import suggest_or_list
 from accordant.check.traffic import Traffic
 from accordant.check.types import EnumType, RoleType
-from accordant.diagnostics import Code, Diagnostics, Label, Span
+from accordant.diagnostics import Code, Diagnostic, Diagnostics, Label, Severity, Span
 from accordant.syntax import tree
 
 
@@ -52,7 +52,14 @@ class Symbols:
         [Routine, RoleType | None, Span], checked.Function | checked.Procedure | None
     ] = field(default=lambda _declaration, _role, _use: None)
     numbers: count[int] = field(default_factory=lambda: count(1))
+    warnings: dict[str, Diagnostic] = field(default_factory=dict)
     _known_everywhere: dict[str, tuple[Span, str]] | None = None
+
+    def warn(self, code: Code, message: str, span: Span, help_: str) -> None:
+        """Hold a warning until the end: a tentative check takes any diagnostic for a failure."""
+        self.warnings[f"{span} {code}"] = Diagnostic(
+            code, message, span, help_, (), Severity.WARNING
+        )
 
     def scope(self, role: RoleType | None) -> Scope:
         """Return an empty scope in a handler of `role`, or in a property."""

@@ -543,8 +543,10 @@ class Builder(ExpressionBuilder):
         known = _known(cases)
         return tree.Match(subject, known, self._span(meta)) if known else Mistaken()
 
-    def case_arm(self, meta: Meta, pattern: tree.Pattern, block: Body) -> tree.Case:
-        return tree.Case(pattern, block[1], self._span(meta))
+    def case_arm(
+        self, meta: Meta, pattern: tree.Pattern, guard: tree.Expression | None, block: Body
+    ) -> tree.Case:
+        return tree.Case(pattern, block[1], self._span(meta), guard)
 
     def call_or_name(
         self, meta: Meta, name: tree.Name, arguments: tuple[tree.Expression, ...] | None

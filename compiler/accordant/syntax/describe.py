@@ -27,6 +27,7 @@ _MARKS = {
     "ADD": "+=",
     "REMOVE": "-=",
     "EQUAL": "=",
+    "_KEYWORD_EQUAL": "=",
     "UNEQUAL": "!=",
     "LESS": "<",
     "AT_MOST": "<=",
@@ -57,6 +58,7 @@ _EXPRESSION = frozenset(
 )
 _OPERATORS = frozenset(
     words(
+        "_KEYWORD_EQUAL "
         "IFF IMPLIES OR AND NOT EQUAL UNEQUAL LESS AT_MOST MORE AT_LEAST IN INCLUDES IS SURVIVES "
         "BEFORE PLUS MINUS TIMES QUOTIENT REMAINDER DOT LSQB LPAR IF"
     )
@@ -80,10 +82,10 @@ _GROUPS: tuple[tuple[frozenset[str], frozenset[str], str], ...] = (
         frozenset({*_EXPRESSION, *(w.upper() for w in STATEMENT_WORDS), "ELIF", "ELSE"}),
         "a statement",
     ),
-    (frozenset({"TRUE", "NONE", "LPAR"}), _EXPRESSION, "an expression"),
+    (frozenset({"TRUE", "NONE", "LSQB"}), _EXPRESSION, "an expression"),
     (
         frozenset({"NAME", "NONE", "SOME"}),
-        frozenset({"NAME", "NONE", "SOME", "LPAR"}),
+        frozenset(words("NAME NONE SOME LPAR TRUE FALSE INT MINUS")),
         "a pattern",
     ),
     (

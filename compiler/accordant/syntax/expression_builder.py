@@ -66,6 +66,11 @@ def _binders(parts: Sequence[object], *, unpack: bool) -> Iterator[tree.Binder |
                 yield from (tree.SetBinder(pattern, domain, span) for pattern in patterns)
 
 
+def _enclosed(meta: Meta) -> bool:
+    """Whether a node stands in parentheses, which Lark counts as its container."""
+    return getattr(meta, "container_start_pos", meta.start_pos) != meta.start_pos
+
+
 def _wildcards(arguments: Sequence[tree.Expression]) -> tuple[tree.Expression | None, ...]:
     return tuple(
         None if isinstance(a, tree.NameExpression) and a.name.text == "_" else a for a in arguments
@@ -93,7 +98,7 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         self, meta: Meta, left: tree.Expression, operator: Token, right: tree.Expression
     ) -> tree.BinaryExpression:
         return tree.BinaryExpression(
-            str(operator), left, right, self._span(operator), self._span(meta)
+            str(operator), left, right, self._span(operator), self._span(meta), _enclosed(meta)
         )
 
     def chain(self, meta: Meta, *parts: tree.Expression | Token) -> tree.BinaryExpression:
@@ -157,6 +162,11 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
 
     def none_pattern(self, meta: Meta) -> tree.NonePattern:
         return tree.NonePattern(self._span(meta))
+
+    def literal_pattern(self, meta: Meta, *tokens: Token) -> tree.LiteralPattern:
+        text = "".join(tokens)
+        value = int(text) if tokens[-1].type == "INT" else text == "true"
+        return tree.LiteralPattern(value, self._span(meta))
 
     def any_some(self, meta: Meta) -> tree.SomePattern:
         return tree.SomePattern(None, self._span(meta))
@@ -241,7 +251,12 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     def conditional(
         self, meta: Meta, then: tree.Expression, condition: tree.Expression, other: tree.Expression
     ) -> tree.ConditionalExpression:
-        return tree.ConditionalExpression(then, condition, other, self._span(meta))
+        return tree.ConditionalExpression(then, condition, other, self._span(meta), _enclosed(meta))
+
+    def keyword_argument(
+        self, meta: Meta, name: tree.Name, value: tree.Expression
+    ) -> tree.KeywordArgument:
+        return tree.KeywordArgument(name, value, self._span(meta))
 
     def lambda_expression(
         self, meta: Meta, pattern: tree.Pattern, body: tree.Expression

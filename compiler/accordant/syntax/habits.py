@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from lark import Token
@@ -28,6 +29,32 @@ _TEMPORAL = {
 }
 
 
+_WITH_FIELDS = frozenset(
+    {"RECORD", "UNION", "MESSAGE", "REQUEST", "OUTPUT", "ASK", "TIMER"}
+    | {"FUNCTION", "PROCEDURE", "DEFINITION"}
+)
+
+
+def _in_fields(line: Sequence[Token], kinds: Sequence[str]) -> bool:
+    """Whether the line ends with the type of a field or parameter."""
+    return "RPAR" in kinds and "PLUS" not in kinds and any(t.type == "COLON" for t in line)
+
+
+def for_bar(line: Sequence[Token], rest: str) -> str | None:
+    """Return what to write instead of `T | None`; `rest` is the text after the `|`."""
+    other = re.match(r"\s*(\w+)(\[?)", rest)
+    if not line or other is None or line[0].type == "CASE":
+        return None
+    if other[1] in ("None", "none"):
+        simple = line[-1].type == "NAME" and line[-2:-1] not in (["list"], ["set"])
+        content = str(line[-1]) if simple else "T"
+    elif line[-1] in ("None", "none"):
+        content = "T" if other[2] else other[1]
+    else:
+        return None
+    return f"for a value that may be missing, write `option {content}`"
+
+
 def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | None:
     """Return what to write instead, where `token` can't follow the `line` but some `kinds` can."""
     if not line:
@@ -46,8 +73,15 @@ def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | N
         return "a slice has no step: write `[x for (i, x) in enumerate(xs) where i % 2 = 0]`"
     if first.type == "ENUM" and token.type == "LPAR":
         return f"members with fields are the cases of a union: write `union {line[1]}:`"
-    if first.type == "CASE" and token.type in {"INT", "TRUE", "FALSE"}:
-        return "`match` is for unions, enums and options: compare other values with `if`"
+    if first.type == "RECORD" and len(line) == 2:
+        return f"the fields go in parentheses: `record {last}(name: T, other: U)`"
+    if token.type == "EQUAL" and first.type in _WITH_FIELDS and _in_fields(line, kinds):
+        return "there are no default values: remove this one, and give the value at each use"
+    if last == "match" and last is not first:
+        return (
+            "`match` is a statement; in a function or other expression, write "
+            "`a if e is Put(k, v) else b if e is Get(k) else c`"
+        )
     if first.type == "UNION" and len(line) == 2:
         return f"write `union {last}: A(field: T), B`"
     if first.type == "UNION" and "COLON" in kinds:

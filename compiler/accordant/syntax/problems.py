@@ -14,7 +14,7 @@ from lark import Token
 
 from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
 from accordant.syntax.describe import word_of
-from accordant.syntax.habits import IMPORTS
+from accordant.syntax.habits import IMPORTS, for_bar
 from accordant.syntax.indentation import DEDENT, INDENT, NEWLINE, Problem
 from accordant.syntax.words import CONDITION_TYPES, DECLARATION_WORDS, FUNCTIONS, can_be_name
 
@@ -31,10 +31,10 @@ _FOREIGN: dict[str, tuple[str | None, str]] = {
     "<-": ("ASSIGN", "assignment is `:=`"),
     "=<": ("AT_MOST", "at most is `<=`"),
     "&&": ("AND", "conjunction is `and`"),
-    "&": ("AND", "conjunction is `and`"),
+    "&": ("AND", "conjunction is `and`; the intersection of sets is `{x in s where x in t}`"),
     "/\\": ("AND", "conjunction is `and`"),
     "||": ("OR", "disjunction is `or`"),
-    "|": ("OR", "disjunction is `or`"),
+    "|": ("OR", "disjunction is `or`; the union of sets is `s + t`"),
     "\\/": ("OR", "disjunction is `or`"),
     "!": ("NOT", "negation is `not`"),
     "/": ("QUOTIENT", "integer division is `//`"),
@@ -156,6 +156,8 @@ def _report(
                 kind, help = "COMMA", "separate the alternatives with commas"
             if token == "|" and lines.line and lines.line[0].type == "CASE":
                 help = "write a `case` for each alternative, or end with `case _:`"
+            if token == "|":
+                help = for_bar(lines.line, span.source.text[token.end_pos :]) or help
             diagnostics.error(
                 Code.FOREIGN_OPERATOR, f"`{token}` is not an operator of the language", span, help
             )

@@ -24,6 +24,7 @@ from accordant.syntax.problems import report_problems
 from accordant.syntax.repairs import Place, Repair
 from accordant.syntax.words import (
     WORD_TYPES,
+    assigns_keyword,
     begins_lambda,
     can_be_name,
     colon_before_role,
@@ -138,6 +139,12 @@ class _Mender:
             kind = "_COMPREHENSION"
         elif kind == "NAME" and begins_lambda(self.tokens, index):
             kind = "_LAMBDA"
+        elif (
+            kind == "EQUAL"
+            and self.automaton.accepts(stack, "_KEYWORD_EQUAL")
+            and assigns_keyword(self.tokens, index)
+        ):
+            kind = "_KEYWORD_EQUAL"
         elif kind == "COLON" and colon_before_role(self.tokens, index):
             kind = "_SENDER_COLON"
         elif (

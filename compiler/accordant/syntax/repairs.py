@@ -266,9 +266,7 @@ def _conditional(place: Place) -> Iterator[Repair]:
             if place.accepts("TRUE")
             else "`if` is not allowed here",
             span_of(place.token, place.source),
-            "a `case` has no guard: put an `if` in its body"
-            if place.line[0].type == "CASE"
-            else "write `a if c else b`, or use an `if` statement",
+            "write `a if c else b`, or use an `if` statement",
         ),
         (place.make("TRUE", "true"),) if place.accepts("TRUE") else (),
         skip=length,

@@ -220,11 +220,20 @@ class MapBuilder(Struct, frozen=True):
 
 
 class ConditionalExpression(Struct, frozen=True):
-    """`then if condition else otherwise`."""
+    """`then if condition else otherwise`; `enclosed`: in parentheses."""
 
     then: Expression
     condition: Expression
     otherwise: Expression
+    span: Span
+    enclosed: bool = False
+
+
+class KeywordArgument(Struct, frozen=True):
+    """`name=e` in a call. The parser makes one only where it can't be a comparison."""
+
+    name: Name
+    value: Expression
     span: Span
 
 
@@ -256,6 +265,7 @@ class BinaryExpression(Struct, frozen=True):
     """Two operands and one of
 
     `and or implies iff = != < <= > >= in` `not in` `+ - * // %`, `includes` and `before`.
+    `enclosed`: in parentheses.
     """
 
     operator: str
@@ -263,6 +273,7 @@ class BinaryExpression(Struct, frozen=True):
     right: Expression
     operator_span: Span
     span: Span
+    enclosed: bool = False
 
 
 class IsExpression(Struct, frozen=True):
@@ -328,6 +339,7 @@ Expression: TypeAlias = Union[
     "SliceExpression",
     "ConditionalExpression",
     "Lambda",
+    "KeywordArgument",
     "AskExpression",
     "UnaryExpression",
     "BinaryExpression",
@@ -379,7 +391,16 @@ class CasePattern(Struct, frozen=True):
     span: Span
 
 
-Pattern: TypeAlias = "NamePattern | TuplePattern | CasePattern | SomePattern | NonePattern"
+class LiteralPattern(Struct, frozen=True):
+    """`true`, `false` or an integer."""
+
+    value: bool | int
+    span: Span
+
+
+Pattern: TypeAlias = (
+    "NamePattern | TuplePattern | CasePattern | SomePattern | NonePattern | LiteralPattern"
+)
 
 
 class SomePattern(Struct, frozen=True):
@@ -440,11 +461,12 @@ class If(Struct, frozen=True):
 
 
 class Case(Struct, frozen=True):
-    """`case p:` and its body."""
+    """`case p:` or `case p if guard:`, and its body."""
 
     pattern: Pattern
     body: tuple[Statement, ...]
     span: Span
+    guard: Expression | None = None
 
 
 class Match(Struct, frozen=True):

@@ -129,6 +129,12 @@ _AFTER_NAMES = frozenset(
 # Keywords that a colon does follow.
 _BEFORE_COLON = frozenset({"START", "RECOVER", "SINGLE", "CRASHES", "STOPS"})
 
+# What ends the right operand of a comparison, and what it can't contain outside brackets.
+_AFTER_OPERANDS = frozenset(words("COMMA COLON AND OR IMPLIES IFF IF FOR"))
+_NOT_IN_OPERANDS = frozenset(
+    words("NOT FORALL EXISTS EQUAL UNEQUAL LESS AT_MOST MORE AT_LEAST IN IS INCLUDES")
+)
+
 _BRACKETS = {"LPAR": 1, "LSQB": 1, "LBRACE": 1, "RPAR": -1, "RSQB": -1, "RBRACE": -1}
 
 
@@ -195,6 +201,18 @@ def begins_lambda(tokens: Sequence[Token], index: int) -> bool:
     follower = tokens[index + 1]
     before = [str(token) for token in tokens[max(index - 3, 0) : index]]
     return before == [",", "key", "="] and (can_be_name(follower) or follower.type == "LPAR")
+
+
+def assigns_keyword(tokens: Sequence[Token], index: int) -> bool:
+    """Whether the `=` at `index` can't be a comparison, as in `f(a=not b)` and `f(a=b < c)`."""
+    depth = 0
+    for token in islice(tokens, index + 1, None):
+        depth += _BRACKETS.get(token.type, 0)
+        if depth < 0 or token.type == "_NEWLINE" or (depth == 0 and token.type in _AFTER_OPERANDS):
+            return False
+        if depth == 0 and token.type in _NOT_IN_OPERANDS:
+            return True
+    return False
 
 
 def colon_before_role(tokens: Sequence[Token], index: int) -> bool:
