@@ -472,7 +472,9 @@ class Report(Struct, frozen=True):
             return "unknown"
         if self.given:
             return "kept"
-        if self.properties or results or any(result.kind == "fact" for result in self.facts):
+        # Without claims, the only results are about the padding of variants.
+        claimed = self.model.properties or any(action.assertions for action in self.model.actions)
+        if self.properties or (results and claimed) or any(r.kind == "fact" for r in self.facts):
             return "proved"
         return "as expected" if self.scenarios or self.in_instances else "nothing claimed"
 

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
+import accordant
 import pytest
 from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import Report
@@ -181,3 +184,35 @@ safety s:
     forall a: A: a.n = zero
 """
     assert built(text).module().PROTOCOL == "P"
+
+
+def test_the_padding_of_a_nested_option_is_no_claim() -> None:
+    text = """\
+protocol P
+record Pod(node: option R)
+message M(pod: Pod)
+role R:
+    on start: send M(Pod(none)) to self
+    on M(p): reply M(p)
+"""
+    assert report_on(text).status == "nothing claimed"
+
+
+def test_a_run_may_count_on_from_a_picked_value(tmp_path: Path) -> None:
+    spec = tmp_path / "picks.accord"
+    spec.write_text(
+        """\
+protocol Picks
+counter Num
+request Go
+output Told(n: Num)
+role R:
+    on request Go:
+        pick p in Num where p > zero
+        let far = p + 2
+        if far > p: output Told(zero)
+""",
+        encoding="utf-8",
+    )
+    module = accordant.build(spec, output=tmp_path, unproved=True)
+    assert accordant.simulate(module, seeds=2, steps=10, jobs=1).violation is None
