@@ -216,3 +216,23 @@ role R:
     )
     module = accordant.build(spec, output=tmp_path, unproved=True)
     assert accordant.simulate(module, seeds=2, steps=10, jobs=1).violation is None
+
+
+def test_a_counted_quorum_may_depend_on_a_quantified_integer(tmp_path: Path) -> None:
+    spec = tmp_path / "counted.accord"
+    spec.write_text(
+        """\
+protocol Counted
+opaque Item
+quorum Some of Item: size >= 1
+request Add(item: Item)
+role R:
+    flags: list bool
+    on request Add(_): flags += [true]
+safety all_set:
+    forall r: R, i: int: 0 <= i < len(r.flags) implies (forall q: Some: exists m in q: r.flags[i])
+""",
+        encoding="utf-8",
+    )
+    module = accordant.build(spec, output=tmp_path, unproved=True)
+    assert accordant.simulate(module, seeds=2, steps=10, jobs=1).violation is None

@@ -144,7 +144,7 @@ def sources(
     members: dict[tuple[Term, int], None] = {}
     prefixes: dict[Term, None] = {}
     for part in (part for term in terms for part in subterms(term)):
-        if type(part) is Apply:
+        if type(part) is Apply and part.symbol.kind != "counted":  # those have no rows
             columns |= {
                 (part.symbol, i): None for i, a in enumerate(part.arguments) if a == variable
             }
