@@ -17,6 +17,7 @@ output First(kind: option Kind)
 output Second(kinds: list Kind)
 message Note(n: int)
 definition busy(n: Node): n is Busy
+definition small(n: int): not n > 1
 role Node single never crashes:
     on Note(_): pass
     state Idle (initial):
@@ -67,6 +68,7 @@ def written(folder: Path, text: str) -> Path:
         ),
         (ONE, TWO, "old(Node is Done) implies Node is Done", True),
         (ONE, TWO, "old(busy(Node)) implies busy(Node)", False),
+        (ONE, TWO, "old(small([1][0 if Node is Idle else 1])) implies old(Node is Idle)", True),
         (ONE, TWO, "output Second(_) implies old(output First(_))", True),
         (ONE, TWO, "output Second(_) implies old(output Second(_))", False),
         (ONE, ONE, "repeated(output First(_)) implies old(repeated(output First(_)))", False),

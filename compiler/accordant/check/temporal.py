@@ -41,7 +41,8 @@ def old(place: Surroundings, argument: tree.Expression, span: Span) -> checked.E
 def _earlier(node: checked.Expression) -> checked.Expression:
     def rule(part: object) -> object:
         if isinstance(part, checked.CallDefinition):
-            return _earlier(walk.expanded(part))
+            body = _earlier(part.definition.body)
+            return replace(part, definition=replace(part.definition, body=body))
         return replace(part, old=True) if isinstance(part, checked.Observed) else part
 
     return walk.rewritten(node, rule)
