@@ -23,6 +23,7 @@ from accordant.check.finiteness import check_finiteness, uses_integers
 from accordant.check.fragments import among
 from accordant.check.handlers import role_handlers
 from accordant.check.imports import resolve
+from accordant.check.long_ranges import report_long_ranges
 from accordant.check.mode import Mode
 from accordant.check.neighbours import check_formula_counting, check_initial_counting
 from accordant.check.resolve import Types
@@ -98,6 +99,7 @@ def survey(
     report_unused(result, final.declarations, diagnostics)
     report_silent(result, diagnostics)
     report_starvation(result, diagnostics)
+    report_long_ranges(result, diagnostics)
     return result, final.declarations
 
 

@@ -101,3 +101,4 @@ class Code(Enum):
     STARVED_TIMER = "W105"
     AMBIGUOUS_ARGUMENT = "W106"
     LITERAL_AS_NAME = "W107"
+    LONG_RANGE = "W108"
