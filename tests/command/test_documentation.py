@@ -290,6 +290,7 @@ def test_the_shell_examples_run(page: str) -> None:
 @pytest.mark.parametrize("session", blocks_of("explore.md", "console"), ids=lambda s: s.split()[2])
 def test_the_console_sessions_are_current(session: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """In a session, `> ` marks a line of input and `…` stands for omitted output."""
+    Path("tests").symlink_to(ROOT / "tests")
     command, *lines = session.splitlines(keepends=True)
     typed = "".join(line[2:] for line in lines if line.startswith("> "))
     monkeypatch.setattr("sys.stdin", io.StringIO(typed))

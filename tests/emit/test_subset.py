@@ -118,7 +118,8 @@ class Handler(ast.NodeVisitor):
         self.generic_visit(node)
 
     def visit_Dict(self, node: ast.Dict) -> None:
-        assert not node.keys
+        assert None not in node.keys  # no `**`
+        self.generic_visit(node)
 
     def visit_ListComp(self, node: ast.ListComp) -> None:
         (generator,) = node.generators
