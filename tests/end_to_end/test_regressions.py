@@ -236,3 +236,23 @@ safety all_set:
     )
     module = accordant.build(spec, output=tmp_path, unproved=True)
     assert accordant.simulate(module, seeds=2, steps=10, jobs=1).violation is None
+
+
+def test_the_key_of_a_clear_may_be_the_bound_of_a_slice(tmp_path: Path) -> None:
+    spec = tmp_path / "slices.accord"
+    spec.write_text(
+        """\
+protocol Slices
+request Add(n: int)
+role R:
+    log: list int
+    seen: map int to int
+    on request Add(n):
+        log += [n]
+        seen[n] := 1
+        clear seen[k] where is_prefix(log, log[:k])
+""",
+        encoding="utf-8",
+    )
+    module = accordant.build(spec, output=tmp_path, unproved=True)
+    assert accordant.simulate(module, seeds=2, steps=10, jobs=1).violation is None

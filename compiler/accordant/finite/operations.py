@@ -32,8 +32,12 @@ def plus(left: Any, right: Any) -> Value:
 
 
 def sliced(whole: ListValue, start: int, stop: int) -> ListValue:
-    """Return a slice of a list; a negative bound counts as 0."""
-    return whole[max(start, 0) : max(stop, 0)]
+    """Return a slice of a list; a negative bound counts as 0.
+
+    In an update of a map's default, a bound can be computed from `OTHER`, which is no `int`.
+    """
+    size = len(whole)
+    return whole[max(start, 0) if start < size else size : max(stop, 0) if stop < size else size]
 
 
 def at(whole: ListValue, index: int, position: int, otherwise: Value) -> Value:
