@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from accordant.frontend import compile_file
 
 from tests.compiling import compile_text
 
@@ -47,3 +48,13 @@ LOOP = "for i in range({}): output Seen(i)"
 def test_an_unchecked_bound_is_reported(guard: str, code: str, warns: bool) -> None:
     found = compile_text(SPEC.format(guard=guard, code=code)).warnings
     assert ("W108" in [warning.code.value for warning in found]) == warns
+
+
+def test_a_guard_with_many_conjuncts_is_analysed(tmp_path):
+    guard = " and ".join(f"n != {k}" for k in range(60))
+    spec = tmp_path / "long.accord"
+    spec.write_text(
+        "protocol P\nrequest Fill(n: int)\noutput Got(i: int)\nrole R:\n"
+        f"    on request Fill(n) when {guard}:\n        for i in range(n): output Got(i)\n"
+    )
+    assert [warning.code.value for warning in compile_file(spec).warnings] == ["W108"]

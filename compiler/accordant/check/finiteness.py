@@ -439,7 +439,7 @@ class _Analysis:
 
     def _connected(self, node: checked.Logical, truth: bool, free: _Names) -> _Names:
         def both(left: bool, right: bool) -> _Names:
-            literals = [*_conjuncts(node.left, left), *_conjuncts(node.right, right)]
+            literals = [*conjuncts(node.left, left), *conjuncts(node.right, right)]
 
             def step(rest: _Names) -> _Names:
                 for literal in literals:
@@ -579,20 +579,20 @@ class _Analysis:
         return _NONE
 
 
-def _conjuncts(node: checked.Expression, truth: bool) -> Iterator[_Literal]:
+def conjuncts(node: checked.Expression, truth: bool) -> Iterator[_Literal]:
     """Yield conditions that together say that `node` has the value `truth`."""
     match node:
         case checked.Not():
-            yield from _conjuncts(node.operand, not truth)
+            yield from conjuncts(node.operand, not truth)
         case checked.Call() | checked.CallDefinition() if not truth and _passes_index(node):
             yield node, truth
         case checked.Call():
-            yield from _conjuncts(node.value, truth)
+            yield from conjuncts(node.value, truth)
         case checked.CallDefinition():
-            yield from _conjuncts(walk.expanded(node), truth)
+            yield from conjuncts(walk.expanded(node), truth)
         case checked.Logical(operator=word) if word != "iff" and truth == (word == "and"):
-            yield from _conjuncts(node.left, word != "or")
-            yield from _conjuncts(node.right, truth)
+            yield from conjuncts(node.left, word != "or")
+            yield from conjuncts(node.right, truth)
         case _:
             yield node, truth
 

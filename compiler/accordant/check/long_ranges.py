@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import TypeAlias
 
 from accordant.check import checked, walk
+from accordant.check.finiteness import conjuncts
 from accordant.check.types import has_integer
 from accordant.diagnostics import Code, Diagnostics, Span
 
@@ -128,6 +129,8 @@ def _given(node: checked.Expression, truth: bool, open_: _Open) -> _Open:
             frozenset() if _causes(small, False, open_) else low
         )
 
+    if not open_:
+        return open_
     match node:
         case checked.Not(operand=operand):
             return _given(operand, not truth, open_)
@@ -137,7 +140,13 @@ def _given(node: checked.Expression, truth: bool, open_: _Open) -> _Open:
             first = truth != (word == "implies")
             if truth != (word == "and"):
                 return _given(left, first, open_) | _given(right, truth, open_)
-            return _given(left, first, _given(right, truth, _given(left, first, open_)))
+            # A later conjunct can make an earlier bound finite, so comparisons get a second pass.
+            literals = list(conjuncts(node, truth))
+            again = [
+                one for one in literals if isinstance(one[0], checked.Compare | checked.Member)
+            ]
+            for literal in (*literals, *again):
+                open_ = _given(*literal, open_)
         case checked.Compare(operator="=" | "!=", left=left, right=right):
             if truth == (node.operator == "="):
                 return open_ - at_most(left, right) - at_most(right, left)
