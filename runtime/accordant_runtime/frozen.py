@@ -17,7 +17,7 @@ class FrozenMap(dict[K, V]):
 
     __slots__ = ()
 
-    def __hash__(self) -> int:  # type: ignore[override]
+    def __hash__(self) -> int:  # type: ignore[override]  # `dict` declares none
         return hash(frozenset(self.items()))
 
     def __reduce__(self) -> tuple[Any, ...]:

@@ -87,7 +87,7 @@ class _FrozenMap(dict[_K, _V]):
 
     __slots__ = ()
 
-    def __hash__(self) -> int:  # type: ignore[override]
+    def __hash__(self) -> int:  # type: ignore[override]  # `dict` declares none
         return hash(frozenset(self.items()))
 
     def __reduce__(self) -> tuple[object, ...]:

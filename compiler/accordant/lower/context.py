@@ -111,7 +111,7 @@ class Context(ABC):
 
     @abstractmethod
     def snapshot(self) -> Context:
-        """Return a context that goes on seeing what this one sees now."""
+        """Return a context that keeps the present values."""
 
     def formula(self, expression: checked.Expression) -> Term:
         """Lower an expression of type `bool`."""

@@ -276,7 +276,7 @@ class Scope(Context):
         raise AssertionError("`min` or `max` of a set in a formula")
 
     def snapshot(self) -> Scope:
-        """Return a scope that goes on seeing what this one sees now."""
+        """Return a scope that keeps the present values."""
         scope = Scope(self.storage, self.names, self.node, dict(self.own), self.before)
         scope.records, scope.guarded = list(self.records), self.guarded
         scope.locals, scope.executes = dict(self.locals), self.executes

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
+from typing import Any, TypeVar, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -16,7 +16,7 @@ _Layout = TypeVar("_Layout")
 
 def earlier(context: Context, layout: _Layout, old: bool) -> _Layout:
     """Return a layout or symbol; if it is `old`, with stand-ins for the state before a step."""
-    found: object = layout
+    found: Any = layout
     if not old:
         return layout
     if isinstance(layout, Symbol):
@@ -28,7 +28,7 @@ def earlier(context: Context, layout: _Layout, old: bool) -> _Layout:
     elif isinstance(layout, Struct):
         parts = {name: getattr(layout, name) for name in layout.__struct_fields__}
         found = replace(layout, **{name: earlier(context, p, old) for name, p in parts.items()})
-    return found  # type: ignore[return-value]
+    return cast(_Layout, found)
 
 
 def recalled(context: Context, node: checked.Recalled) -> Term:
