@@ -4,10 +4,8 @@ import re
 from random import Random
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.deadline import Deadline, limited
 from accordant.finite.structure import Structure
-from accordant.finite.successors import machine
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.find import Options, find
 from accordant.inference.numeric.abstraction import Abstraction
@@ -18,13 +16,11 @@ from accordant.inference.numeric.mining import Miner
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.numeric.walks import Walks
 from accordant.inference.printing.declare import declarations
-from accordant.inference.printing.grouping import meanings
-from accordant.model.term import conjunction
 from accordant.model.validate import validate
 
 from tests.compiling import ROOT
 from tests.infer.specimens import random_lemmas, smallest
-from tests.infer.test_integers import compiled, statuses
+from tests.infer.test_integers import compiled, printed_truths, statuses
 
 SLOW = [
     "acknowledged",
@@ -233,21 +229,9 @@ def round_trip(text, count=30):
     one, random = compiled(text), Random(0)
     templates = Templates(one.model)
     states = Walks(one.model, smallest(one.model), templates.literals, 0).states(8, Deadline(None))
-    groups = [meaning.lemmas for meaning in meanings(printable(templates, states, random, count))]
-    printed, taken = [], {property_.name for property_ in one.model.properties}
-    for lemmas in groups:
-        printed += declarations(one.model, lemmas, taken)
-        taken.add(printed[-1].name)
-    formulas = {p.name: p.formula for p in extended(one, printed).model.properties}
-    truths, compile_ = set(), machine(one.model).compile
-    states = scrambled(one.model, states, random, 12)
-    for lemmas, declaration in zip(groups, printed, strict=True):
-        meant = compile_(conjunction(lemma.formula for lemma in lemmas))
-        read = compile_(formulas[declaration.name])
-        for state in states:
-            assert read(state) == meant(state), declaration.text
-            truths.add(meant(state))
-    return truths
+    return printed_truths(
+        one, printable(templates, states, random, count), states, random, scrambled
+    )
 
 
 @pytest.mark.parametrize("name", ["clocks", "entries", "locks", "operations", "shelves"])

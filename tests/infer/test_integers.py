@@ -7,8 +7,8 @@ import pytest
 from accordant.api.inferred import extended
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
-from accordant.finite.compiled import compile_formula
 from accordant.finite.structure import Structure
+from accordant.finite.successors import machine
 from accordant.frontend import compile_source
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.find import Options, find
@@ -203,7 +203,14 @@ def round_trip(text, count=40):
     one, random = compiled(text), Random(0)
     templates = Templates(one.model)
     states = Walks(one.model, smallest(one.model), templates.literals, 0).states(20, Deadline(None))
-    groups = [meaning.lemmas for meaning in meanings(printable(templates, states, random, count))]
+    return printed_truths(
+        one, printable(templates, states, random, count), states, random, scrambled
+    )
+
+
+def printed_truths(one, candidates, states, random, scrambled):
+    """Check that printed lemmas compile and mean the same; return the values they took."""
+    groups = [meaning.lemmas for meaning in meanings(candidates)]
     printed, taken = [], {property_.name for property_ in one.model.properties}
     for lemmas in groups:
         printed += declarations(one.model, lemmas, taken)
@@ -212,8 +219,8 @@ def round_trip(text, count=40):
     truths = set()
     states = scrambled(one.model, states, random, 12)
     for lemmas, declaration in zip(groups, printed, strict=True):
-        meant = compile_formula(conjunction(lemma.formula for lemma in lemmas))
-        read = compile_formula(formulas[declaration.name])
+        meant = machine(one.model).compile(conjunction(lemma.formula for lemma in lemmas))
+        read = machine(one.model).compile(formulas[declaration.name])
         for state in states:
             assert read(state) == meant(state), declaration.text
             truths.add(meant(state))
