@@ -24,12 +24,12 @@ class Built:
         return module_of(self.protocol)
 
 
-def too_large(text: str, *others: Code) -> bool:
-    """Whether the only errors are that a handler writes too much, or have one of these codes."""
+def too_large(text: str) -> bool:
+    """Whether the checker has nothing against the text but that a handler writes too much."""
     try:
         compile_source(Source("random.accord", text))
     except SpecError as error:
-        return {d.code for d in error.diagnostics} <= {Code.TOO_LARGE, *others}
+        return {d.code for d in error.diagnostics} == {Code.TOO_LARGE}
     return False
 
 

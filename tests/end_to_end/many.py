@@ -26,7 +26,6 @@ from itertools import islice
 from pathlib import Path
 
 from accordant.cache import Cache, default_directory
-from accordant.diagnostics import Code
 from accordant.prove.verify import VerifyOptions
 
 from tests.end_to_end.compiling import too_large
@@ -83,7 +82,7 @@ def main(arguments: list[str]) -> int:
     scratch = tempfile.TemporaryDirectory()  # the facts about quorums recur in many specs
     facts = cache or Cache(Path(scratch.name))
     start, failures, late = time.monotonic(), 0, 0
-    steps = refuted = others = proved = refused = 0
+    steps = refuted = others = proved = 0
     for number, (seed, text) in enumerate(islice(specs(given.first), given.count), 1):
         try:
             with limited(LONGEST):
@@ -94,9 +93,7 @@ def main(arguments: list[str]) -> int:
         except TimeoutError:
             late += 1
         except Exception as error:
-            # The generator can write a bare `[]`, or `true` as the default for integer keys.
-            if too_large(text, Code.CANNOT_INFER_TYPE, Code.BAD_INITIAL_VALUE):
-                refused += 1
+            if too_large(text):
                 continue
             failures += 1
             given.failures.mkdir(parents=True, exist_ok=True)
@@ -108,7 +105,7 @@ def main(arguments: list[str]) -> int:
             print(
                 f"{number} specs up to seed {seed}, {steps} steps, {refuted} false obligations "
                 f"tried, {others} others and {proved} properties proved, "
-                f"{failures} failures, {refused} refused, {late} given up, {seconds:.0f} s",
+                f"{failures} failures, {late} given up, {seconds:.0f} s",
                 flush=True,
             )
     scratch.cleanup()

@@ -519,7 +519,7 @@ class Generator(Data):
         if needed.kind in ("enum", "tuple", "record", "union") or self.chance(0.3):
             value = self.constant(needed)
             assert value is not None
-            if self.nested and inner.kind == "map" and inner.parts[0] == INT:
+            if self.nested and inner.kind == "map" and _has_integer(inner.parts[0]):
                 value = value.replace("true", "false")  # no relation holds of all integers
             text += f" = {value}"
         return text
@@ -619,3 +619,7 @@ def specs(start: int = 0, properties: int = 4, asserts: bool = False) -> Iterato
         if text:
             yield seed, text
         seed += 1
+
+
+def _has_integer(type_: Type) -> bool:
+    return type_ == INT or any(map(_has_integer, type_.parts))

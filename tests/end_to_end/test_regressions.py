@@ -256,3 +256,13 @@ role R:
     )
     module = accordant.build(spec, output=tmp_path, unproved=True)
     assert accordant.simulate(module, seeds=2, steps=10, jobs=1).violation is None
+
+
+def test_a_difference_of_sets_takes_its_type_from_the_set_that_it_is_added_to() -> None:
+    text = """\
+protocol P
+role R:
+    logs: set list int
+safety s: forall r: R: r.logs + ({[] for n in R} - r.logs) != {}
+"""
+    assert report_on(text).status == "proved"

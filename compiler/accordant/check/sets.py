@@ -59,10 +59,13 @@ def _of_numbers(
 def change_of(
     place: Surroundings, operator: str, node: tree.Expression, type_: SetType
 ) -> tuple[checked.Change, checked.Expression] | None:
-    """Return what `+` or `-` does to a set of this type with `node`; None after a mistake."""
+    """Return what `+` or `-` does to a set of this type with `node`; None after an error."""
     of_element: checked.Change = "add" if operator.startswith("+") else "remove"
     of_set: checked.Change = "union" if operator.startswith("+") else "difference"
-    if isinstance(node, tree.SetExpression | tree.Comprehension | tree.SetBuilder):
+    first = node
+    while isinstance(first, tree.BinaryExpression) and first.operator in ("+", "-"):
+        first = first.left
+    if isinstance(first, tree.SetExpression | tree.Comprehension | tree.SetBuilder):
         nested = isinstance(type_.element, SetType | MapType)
         if nested and not place.fits(node, type_) and place.fits(node, type_.element):
             return of_element, place.check(node, type_.element)
