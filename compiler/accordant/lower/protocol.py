@@ -2,8 +2,7 @@
 
 One handler becomes one action (`handlers`), one formula one term (`expressions`); `storage`
 says where everything is kept. What is added here: the guard that a handler's event brings
-with it, the action by which a node crashes, the axioms of orders and single roles, and the
-initial state.
+with it, the action by which a node crashes, and the initial state.
 
 Starting and recovering. A role with a handler for `start` or `recover` has a phase. Its nodes
 begin in `Fresh` if there is a start handler, which takes them to `Up`; a crash takes them to
@@ -17,14 +16,15 @@ has crashed; its variables stay what they were, for formulas that speak of what 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import Literal, assert_never
+from typing import assert_never
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types
+from accordant.check import checked
 from accordant.diagnostics import SpecError
+from accordant.lower.axioms import sort_axioms
 from accordant.lower.defaults import initial_value
 from accordant.lower.descriptions import eliminated
 from accordant.lower.events import bind_fields
@@ -36,8 +36,10 @@ from accordant.lower.obligations import raising_actions
 from accordant.lower.parameters import parameter_axioms
 from accordant.lower.scenarios import lower_scenario
 from accordant.lower.sharing import NeedsSharing
-from accordant.lower.storage import Storage, build_storage, faulty_symbol
+from accordant.lower.skips import skip_actions
+from accordant.lower.storage import Storage, build_storage
 from accordant.lower.temporal import with_histories
+from accordant.lower.thresholds import lower_condition, lower_fact, lower_faults, lower_quorum
 from accordant.lower.updates import define
 from accordant.lower.values import (
     Names,
@@ -50,19 +52,6 @@ from accordant.model.layout import (
     SignatureLayout,
     leaves,
 )
-from accordant.model.sorts import (
-    DeclaredSort,
-    EnumSort,
-    IntegerSort,
-    ListSort,
-    MapSort,
-    OpaqueSort,
-    OrderedSort,
-    QuorumSort,
-    RoleSort,
-    SetSort,
-)
-from accordant.model.substitute import bound_variables, exists_conjunction, substitute
 from accordant.model.system import (
     Action,
     Axiom,
@@ -70,24 +59,18 @@ from accordant.model.system import (
     Trigger,
     Update,
 )
-from accordant.model.tags import padded, padding_axioms
+from accordant.model.tags import padding_axioms
 from accordant.model.term import (
     BOOL,
     FALSE,
     TRUE,
-    Apply,
     Element,
     Sort,
     Symbol,
     Term,
     Var,
     conjunction,
-    disjunction,
     equal,
-    exists,
-    forall,
-    implication,
-    negation,
 )
 
 
@@ -102,7 +85,7 @@ def lower(protocol: checked.Protocol) -> Model:
     for role in protocol.roles:
         own = [a for handler in role.handlers for a in _handler_actions(storage, role, handler)]
         actions.extend(own)
-        actions.extend(_skip_actions(storage, protocol, role, [a for a in own if not a.raises]))
+        actions.extend(skip_actions(storage, protocol, role, [a for a in own if not a.raises]))
         crash = _crash_action(storage, protocol, role)
         if crash is not None:
             actions.append(crash)
@@ -113,7 +96,7 @@ def lower(protocol: checked.Protocol) -> Model:
         sorts=storage.sorts,
         symbols=storage.symbols,
         axioms=(
-            *(axiom for sort in storage.sorts for axiom in _axioms(sort)),
+            *(axiom for sort in storage.sorts for axiom in sort_axioms(sort)),
             *(
                 Axiom(f"{s}: one content", uniqueness(s), "option")
                 for s in storage.symbols
@@ -132,16 +115,18 @@ def lower(protocol: checked.Protocol) -> Model:
             for p in protocol.properties
             if p.kind in ("safety", "invariant")
         ),
-        quorums=tuple(_quorum(storage, quorum) for quorum in protocol.quorums),
+        quorums=tuple(lower_quorum(storage, quorum) for quorum in protocol.quorums),
         assumptions=tuple(
             system.Assumption(
                 p.name,
-                system.Boolean("true", ()) if p.assumption is None else _condition(p.assumption),
+                system.Boolean("true", ())
+                if p.assumption is None
+                else lower_condition(p.assumption),
                 p.span,
             )
             for p in protocol.parameters
         ),
-        facts=tuple(_fact(storage, fact) for fact in protocol.facts),
+        facts=tuple(lower_fact(storage, fact) for fact in protocol.facts),
         roles=storage.roles,
         ghosts=storage.ghosts,
         messages=storage.messages,
@@ -158,7 +143,7 @@ def lower(protocol: checked.Protocol) -> Model:
             _eventuality(storage, p) for p in protocol.properties if p.kind == "eventually"
         ),
         scenarios=tuple(lower_scenario(storage, actions, s) for s in protocol.scenarios),
-        byzantine=tuple(_faulty(byzantine) for byzantine in protocol.byzantine),
+        byzantine=tuple(lower_faults(byzantine) for byzantine in protocol.byzantine),
         timers=tuple(timer for role in protocol.roles for timer in _timers(storage, role)),
     )
     model = eliminated(storage.shapes, with_histories(storage, model))
@@ -393,75 +378,6 @@ def _crashes_in_a_scenario(protocol: checked.Protocol, role: checked.Role) -> bo
     )
 
 
-def _skip_actions(
-    storage: Storage, protocol: checked.Protocol, role: checked.Role, handled: Sequence[Action]
-) -> Iterator[Action]:
-    """Yield the actions by which a node is up though no start or recover handler is enabled."""
-    triggers: tuple[tuple[str, str, Trigger], ...] = (
-        ("start", "Fresh", system.Started()),
-        ("recover", "Down", system.Recovered()),
-    )
-    for event, phase, trigger in triggers:
-        handlers = [action for action in handled if action.trigger == trigger]
-        if not handlers:
-            continue
-        names = Names()
-        node = names.fresh("self", Sort(role.type.name))
-        for action in handlers:
-            names.avoid(bound_variables(action.guard))
-            names.avoid(v for content in action.contents for v in bound_variables(content.formula))
-        scope = HandlerScope(storage, names, role.type.name, node)
-        place = (role.type.name, "phase")
-        present = scope.now[place]
-        assert isinstance(present, Scalar)
-        due = equal(present.term, Element(phase, present.term.sort))
-        takers = [taker for action in handlers for taker in action.takers]
-        disabled = [_disabled(scope, taker) for taker in takers]
-        if negation(due) in disabled:
-            continue  # a handler that takes the event whatever the state is
-        scope.now[place] = Scalar(Element("Up", present.term.sort))
-        results = {question.name: question.result for question in protocol.questions}
-        answers = [padded(storage.shapes.of(results[c.name]), c.variables) for c in scope.choices]
-        yield Action(
-            name=f"{role.type.name}.skip_{event}",
-            role=role.type.name,
-            handler=f"skip_{event}",
-            node=node,
-            trigger=trigger,
-            choices=tuple(scope.choices),
-            contents=(),
-            parameters=tuple(scope.parameters),
-            guard=conjunction((due, *answers, *disabled)),
-            updates=tuple(scope.updates()),
-            assertions=(),
-            span=role.span,
-        )
-
-
-def _disabled(scope: HandlerScope, action: Action) -> Term:
-    """Return the formula that an action is not enabled; answers become parameters."""
-    fresh = {v: scope.names.fresh(v.name, v.sort) for v in action.parameters if v != action.node}
-    renamed: dict[Var, Term] = {action.node: scope.stepping, **fresh}
-    asked: set[Var] = set()
-    for choice in action.choices:
-        if choice.kind == "ask":
-            variables = tuple(fresh[v] for v in choice.variables)
-            scope.parameters.extend(variables)
-            scope.choices.append(system.Choice("ask", choice.name, variables))
-            asked.update(variables)
-    conditions = [substitute(action.guard, renamed)]
-    needed = action.definitions_in(action.guard)
-    for content in action.contents:
-        if content.value is not None and content.variables[0] not in needed:
-            continue
-        formula = substitute(content.formula, renamed)
-        others = {fresh[v]: scope.names.fresh(v.name, v.sort) for v in content.variables}
-        some = exists(others.values(), substitute(formula, others))
-        conditions.append(disjunction((formula, negation(some))))
-    chosen = [v for v in fresh.values() if v not in asked]
-    return negation(exists_conjunction(chosen, conditions))
-
-
 def _handles(role: checked.Role, event: type[checked.StartEvent | checked.RecoverEvent]) -> bool:
     return any(isinstance(handler.event, event) for handler in role.handlers)
 
@@ -507,152 +423,3 @@ def _initial(storage: Storage, protocol: checked.Protocol) -> Iterator[Update]:
                 names.fresh(sort.name[0].lower(), sort) for sort in history.symbol.arguments
             )
             yield Update(history.symbol, columns, FALSE)
-
-
-# --- axioms and quorums --------------------------------------------------------------------------
-
-
-def _axioms(declaration: DeclaredSort) -> Iterator[Axiom]:
-    match declaration:
-        case OrderedSort():
-            yield from _order_axioms(declaration)
-        case RoleSort(sort=sort, the=Symbol() as the):
-            x = Var("x", sort)
-            formula = forall((x,), equal(x, Apply(the, ())))
-            yield Axiom(f"{sort}: single", formula, "single", declaration.span)
-        case RoleSort() | OpaqueSort() | EnumSort() | QuorumSort() | SetSort() | IntegerSort():
-            pass
-        case ListSort() | MapSort():
-            pass
-        case _:
-            assert_never(declaration)
-
-
-def _order_axioms(declaration: OrderedSort) -> Iterator[Axiom]:
-    sort, span = declaration.sort, declaration.span
-    x, y, z = Var("x", sort), Var("y", sort), Var("z", sort)
-    less, zero = declaration.less, Apply(declaration.zero, ())
-
-    def below(a: Term, b: Term) -> Term:
-        return Apply(less, (a, b))
-
-    laws = {
-        "irreflexive": forall((x,), negation(below(x, x))),
-        "transitive": forall(
-            (x, y, z), implication(conjunction((below(x, y), below(y, z))), below(x, z))
-        ),
-        "total": forall((x, y), disjunction((below(x, y), equal(x, y), below(y, x)))),
-        "zero is least": forall((x,), negation(below(x, zero))),
-    }
-    for law, formula in laws.items():
-        yield Axiom(f"{sort}: {law}", formula, "order", span)
-    if declaration.next is not None:
-        # That every value has a next one is true as well, and never said: a solver that may
-        # go on from each value to another never ends.
-        follows = Apply(declaration.next, (x, y))
-        yield Axiom(
-            f"{sort}: next is above",
-            forall((x, y), implication(follows, below(x, y))),
-            "order",
-            span,
-        )
-        yield Axiom(
-            f"{sort}: nothing is between",
-            forall(
-                (x, y, z),
-                implication(conjunction((follows, below(x, z))), negation(below(z, y))),
-            ),
-            "order",
-            span,
-        )
-
-
-def _quorum(storage: Storage, quorum: checked.Quorum) -> system.QuorumLayout:
-    declaration = storage.declared(QuorumSort, quorum.type.name)
-    return system.QuorumLayout(
-        declaration.sort,
-        Sort(str(quorum.type.of)),
-        declaration.member,
-        _condition(quorum.threshold),
-        quorum.span,
-        declaration.met,
-        len(quorum.type.of.members) if isinstance(quorum.type.of, types.EnumType) else None,
-    )
-
-
-def _faulty(byzantine: checked.Byzantine) -> system.FaultyLayout:
-    """Return the faults of a role; that no node is faulty is possible whatever the limit."""
-    size = system.Quantity("size", "size")
-    within = system.Comparison("<=", size, _linear(byzantine.limit))
-    none = system.Comparison("=", size, system.Number(0))
-    role = byzantine.role.name
-    return system.FaultyLayout(
-        Sort(role), faulty_symbol(role), system.Boolean("or", (within, none)), byzantine.span
-    )
-
-
-def _fact(storage: Storage, fact: checked.Property) -> system.Fact:
-    if isinstance(fact.body, checked.Survives):
-        crashes = _linear(fact.body.crashes)
-        return system.Fact(fact.name, None, Sort(fact.body.quorum.name), crashes, fact.span)
-    formula = _closed(storage, fact.body)
-    dropped = tuple(_dropped_quorums(fact.body, formula))
-    return system.Fact(fact.name, formula, vacuous_without=dropped, span=fact.span)
-
-
-def _dropped_quorums(body: checked.Expression, formula: Term) -> Iterator[Sort]:
-    """Yield the quorums of nodes that a fact quantifies over and its formula does not."""
-    kept = {variable.sort for variable in bound_variables(formula)}
-    bound = {
-        Sort(binding.type.name): None
-        for node in checked.walk(body)
-        if isinstance(node, checked.Quantified)
-        for binding in node.bindings
-        if isinstance(binding.type, types.QuorumType)
-        and isinstance(binding.type.of, types.RoleType)
-    }
-    yield from (sort for sort in bound if sort not in kept)
-
-
-def _condition(expression: checked.Expression) -> system.Condition:
-    assert isinstance(expression, checked.OfNumbers)
-    match expression:
-        case checked.Compare(operator=operator, left=left, right=right):
-            return system.Comparison(operator, _linear(left), _linear(right))
-        case checked.Not(operand=operand):
-            return system.Boolean("not", (_condition(operand),))
-        case checked.Logical(operator=operator, left=left, right=right):
-            return _connected(operator, _condition(left), _condition(right))
-        case checked.BoolValue(value=value):
-            truth = system.Boolean("true", ())
-            return truth if value else system.Boolean("not", (truth,))
-    assert_never(expression)
-
-
-def _connected(
-    operator: Literal["and", "or", "implies", "iff"],
-    left: system.Condition,
-    right: system.Condition,
-) -> system.Condition:
-    match operator:
-        case "and" | "or":
-            return system.Boolean(operator, (left, right))
-        case "implies":
-            return system.Boolean("or", (system.Boolean("not", (left,)), right))
-        case "iff":
-            sides = (_connected("implies", left, right), _connected("implies", right, left))
-            return system.Boolean("and", sides)
-    assert_never(operator)
-
-
-def _linear(expression: checked.Expression) -> system.Linear:
-    assert isinstance(expression, checked.Number)
-    match expression:
-        case checked.IntValue(value=value):
-            return system.Number(value)
-        case checked.IntName(kind=kind, name=name, role=role):
-            return system.Quantity(kind, name if role is None else role.name)
-        case checked.Arithmetic(operator=operator, left=left, right=right):
-            assert operator != "%"
-            return system.Arithmetic(operator, _linear(left), _linear(right))
-    assert_never(expression)

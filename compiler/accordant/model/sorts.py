@@ -88,11 +88,15 @@ class QuorumSort(_Declared, frozen=True):
     A quorum of nodes always exists, which is proved. Of other values there may be too few. No sort
     is empty, so such a sort may have an extra element for which `met` is false, and every
     quantifier over its quorums requires `met`.
+
+    With `base`, an element is a pair of a set of nodes and a quorum of that set; `base` takes a
+    node and such a pair, like `member`. A pair exists: all nodes, and a quorum of them.
     """
 
     sort: Sort
     member: Symbol
     met: Symbol | None = None
+    base: Symbol | None = None
 
     atomic, composite, symmetric, grows, truncated = False, True, False, False, False
 

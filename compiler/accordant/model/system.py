@@ -20,7 +20,6 @@ nodes of a role with Byzantine faults that are faulty.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import ClassVar, Literal, TypeAlias, Union
 
 from msgspec import Struct
@@ -28,7 +27,14 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
+from accordant.model.clocks import ClockLayout as ClockLayout
+from accordant.model.clocks import Ticked as Ticked
 from accordant.model.layout import Flat, RoleLayout, SignatureLayout
+from accordant.model.links import LinkLayout as LinkLayout
+from accordant.model.scenarios import GivenField as GivenField
+from accordant.model.scenarios import GivenStep as GivenStep
+from accordant.model.scenarios import OpenSteps as OpenSteps
+from accordant.model.scenarios import Scenario as Scenario
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
@@ -54,6 +60,18 @@ from accordant.model.term import (
     free_variables,
     negation,
 )
+from accordant.model.thresholds import Arithmetic as Arithmetic
+from accordant.model.thresholds import Assumption as Assumption
+from accordant.model.thresholds import Boolean as Boolean
+from accordant.model.thresholds import Comparison as Comparison
+from accordant.model.thresholds import Condition as Condition
+from accordant.model.thresholds import Fact as Fact
+from accordant.model.thresholds import FaultyLayout as FaultyLayout
+from accordant.model.thresholds import Linear as Linear
+from accordant.model.thresholds import Number as Number
+from accordant.model.thresholds import Quantity as Quantity
+from accordant.model.thresholds import QuorumLayout as QuorumLayout
+from accordant.model.thresholds import quantities as quantities
 
 
 class Axiom(Placed, frozen=True):
@@ -174,7 +192,9 @@ class Forged(Struct, frozen=True):
     fields: tuple[FieldParameters, ...]
 
 
-Trigger: TypeAlias = Union[Received, Requested, TimedOut, Started, Recovered, Crashed, Forged]
+Trigger: TypeAlias = Union[
+    Received, Requested, TimedOut, Started, Recovered, Crashed, Forged, Ticked
+]
 
 
 class Choice(Struct, frozen=True):
@@ -382,114 +402,6 @@ class Eventuality(Placed, frozen=True):
     span: Span | None = None
 
 
-# --- scenarios -----------------------------------------------------------------------------
-
-
-class GivenField(Struct, frozen=True):
-    """What a scenario says of one field of an event: the value of each column, None for any.
-
-    `present`: whether an option is to be some; None where that is open, or it is no option.
-    """
-
-    columns: tuple[Term | None, ...]
-    present: bool | None = None
-
-
-class GivenStep(Placed, frozen=True):
-    """A step that a scenario names: of `node`, by one of `actions` (their names).
-
-    `sender` and `fields` are those of the event; without a `sender` it may be any.
-    """
-
-    node: Var
-    actions: tuple[str, ...]
-    sender: Var | None
-    fields: tuple[GivenField, ...]
-    span: Span | None = None
-
-
-class OpenSteps(Placed, frozen=True):
-    """As few steps of `nodes` as it takes, none of them a crash."""
-
-    nodes: tuple[Var, ...]
-    span: Span | None = None
-
-
-class Scenario(Placed, frozen=True):
-    """An execution that is said to exist. It takes part in no proof.
-
-    `nodes` are all nodes that there are. `values` are found on the way, and different from each
-    other; each has the columns of one name. `expectation` is a formula over both of which the last
-    state is to be a model, or the name of a property that is to be false there.
-    """
-
-    name: str
-    nodes: tuple[Var, ...]
-    values: tuple[tuple[Var, ...], ...]
-    parameters: tuple[tuple[str, int], ...]
-    steps: tuple[GivenStep | OpenSteps, ...]
-    expectation: Term | str
-    span: Span | None = None
-    end: Span | None = None  # the place of the expectation
-
-
-# --- arithmetic, for quorums ---------------------------------------------------------------
-
-
-class Number(Struct, frozen=True):
-    """A whole number."""
-
-    value: int
-
-
-class Quantity(Struct, frozen=True):
-    """`size` of the set in question, `total` nodes of a role (named), or a parameter (named)."""
-
-    kind: Literal["size", "total", "parameter"]
-    name: str
-
-
-class Arithmetic(Struct, frozen=True):
-    """`+ - * //`; linear: one side of `*` and the right side of `//` is a `Number`."""
-
-    operator: Literal["+", "-", "*", "//"]
-    left: Linear
-    right: Linear
-
-
-Linear: TypeAlias = Union[Number, Quantity, Arithmetic]
-
-
-class Comparison(Struct, frozen=True):
-    """A linear comparison."""
-
-    operator: Literal["=", "!=", "<", "<=", ">", ">="]
-    left: Linear
-    right: Linear
-
-
-class Boolean(Struct, frozen=True):
-    """`and`, `or`, `not` (one operand), `true` (none)."""
-
-    operator: Literal["and", "or", "not", "true"]
-    operands: tuple[Condition, ...]
-
-
-Condition: TypeAlias = Union[Comparison, Boolean]
-
-
-def quantities(part: Condition | Linear) -> Iterator[Quantity]:
-    """Yield the sizes, totals and parameters that a condition or a term mentions."""
-    if isinstance(part, Quantity):
-        yield part
-    elif isinstance(part, Boolean):
-        for operand in part.operands:
-            yield from quantities(operand)
-    elif isinstance(part, Comparison | Arithmetic):
-        yield from quantities(part.left)
-        yield from quantities(part.right)
-
-
 class TimerLayout(Struct, frozen=True):
     """A timer of a role: `armed` holds of a node and the timer's fields while it runs.
 
@@ -503,61 +415,6 @@ class TimerLayout(Struct, frozen=True):
     armed: Symbol
     crashes: bool
     fields: tuple[Flat, ...] = ()
-
-
-class QuorumLayout(Placed, frozen=True):
-    """A quorum sort: a finite set of elements of `of` is one if `threshold` holds of its size.
-
-    `of` is a role, or a sort of other things, of which there may be any number, or no end: then
-    there is `met` (see `QuorumSort`), and the threshold does not depend on how many there are.
-    `number`: how many there are of an enum.
-    """
-
-    sort: Sort
-    of: Sort
-    member: Symbol
-    threshold: Condition
-    span: Span | None = None
-    met: Symbol | None = None
-    number: int | None = None
-
-
-class FaultyLayout(Placed, frozen=True):
-    """Byzantine faults: the nodes of `role` for which `faulty` holds may send anything.
-
-    Which these are is fixed in an execution and known to nobody; `limit` holds of their number.
-    """
-
-    role: Sort
-    faulty: Symbol
-    limit: Condition
-    span: Span | None = None
-
-
-class Assumption(Placed, frozen=True):
-    """What a spec assumes of a parameter (`true` if nothing). Parameters are 0 or more."""
-
-    parameter: str
-    condition: Condition
-    span: Span | None = None
-
-
-class Fact(Placed, frozen=True):
-    """A claim about quorums, to be proved from the thresholds for every number of nodes.
-
-    `formula` is a first-order formula over quorum members, or None for a survival fact: with
-    any `crashes` nodes of the quorum's role gone, the others include a `quorum`.
-
-    `vacuous_without`: quorums that the claim is about all of, though `formula` has no variable of
-    them. Where there is none of one of these the claim holds, whatever `formula` says.
-    """
-
-    name: str
-    formula: Term | None
-    quorum: Sort | None = None
-    crashes: Linear | None = None
-    span: Span | None = None
-    vacuous_without: tuple[Sort, ...] = ()
 
 
 # --- the whole -------------------------------------------------------------------------------
@@ -582,7 +439,7 @@ class Model(Struct, frozen=True):
     assumptions: tuple[Assumption, ...]
     facts: tuple[Fact, ...]
     roles: tuple[RoleLayout, ...]
-    ghosts: RoleLayout  # the protocol's own ghosts, as a role without nodes
+    ghosts: RoleLayout  # the protocol's own ghosts and shared constants, as a role without nodes
     messages: tuple[SignatureLayout, ...]
     requests: tuple[SignatureLayout, ...]
     outputs: tuple[SignatureLayout, ...]
@@ -591,6 +448,9 @@ class Model(Struct, frozen=True):
     byzantine: tuple[FaultyLayout, ...] = ()
     eventualities: tuple[Eventuality, ...] = ()
     timers: tuple[TimerLayout, ...] = ()
+    links: tuple[LinkLayout, ...] = ()  # only of the messages that are not on default links
+    positions: Sort | None = None  # the ordered sort of the positions of pending messages
+    clocks: ClockLayout | None = None
 
     @property
     def assumed(self) -> tuple[Span, ...]:

@@ -29,6 +29,7 @@ from accordant.model.system import (
     Arithmetic,
     Boolean,
     Choice,
+    ClockLayout,
     Comparison,
     Condition,
     Crashed,
@@ -50,6 +51,7 @@ from accordant.model.system import (
     Requested,
     Scenario,
     Started,
+    Ticked,
     TimedOut,
     Trigger,
     Update,
@@ -101,6 +103,11 @@ def show(model: Model) -> str:
             "faults",
             (f"{b.faulty}: {show_condition(b.limit)}" for b in model.byzantine),
         ),
+        *_section(
+            "links",
+            (f"{k.message}: {'reliable, ' * k.reliable}{k.order}" for k in model.links),
+        ),
+        *_section("clocks", _clocks(model.clocks)),
         *_section("facts", (line for fact in model.facts for line in _fact(fact))),
         *_section("rigid symbols", (_symbol(s) for s in model.symbols if not s.mutable)),
         *_section("mutable symbols", (_symbol(s) for s in model.symbols if s.mutable)),
@@ -120,6 +127,11 @@ def show(model: Model) -> str:
         *(list(_scenario(scenario)) for scenario in model.scenarios),
     ]
     return "\n\n".join("\n".join(section) for section in sections) + "\n"
+
+
+def _clocks(clocks: ClockLayout | None) -> Iterator[str]:
+    if clocks is not None:
+        yield f"drift {clocks.drift[0]}/{clocks.drift[1]}, {clocks.units} units per millisecond"
 
 
 def _eventually(eventuality: Eventuality) -> Iterator[str]:
@@ -467,6 +479,8 @@ def _trigger(trigger: Trigger) -> str:
         case Forged(message=message, role=role, receiver=receiver, fields=fields):
             to = f"all of {role}" if receiver is None else receiver.name
             return f"forged {message}({_fields(fields)}) to {to}"
+        case Ticked(amount=amount, fast=fast):
+            return f"ticked {amount.name}, fast: {', '.join(v.name for _, v in fast)}"
     assert_never(trigger)
 
 

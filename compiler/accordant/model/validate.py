@@ -53,6 +53,7 @@ from accordant.model.system import (
     Quantity,
     Received,
     Requested,
+    Ticked,
     TimedOut,
     Update,
 )
@@ -424,6 +425,9 @@ class _Validator:
             case Forged(receiver=receiver, fields=fields):
                 if receiver is not None:
                     yield receiver
+            case Ticked(amount=amount, fast=fast):
+                yield from (amount, *(variable for _, variable in fast))
+                return
             case _:
                 return
         for parameters in fields:
