@@ -74,14 +74,38 @@ class Channel(Struct, frozen=True):
     broadcast_only: bool
 
 
+Order: TypeAlias = Literal["any", "at most once", "fifo"]
+"""What a link guarantees: nothing, no duplicates, or also the order of the sends."""
+
+
+class Network(Placed, frozen=True):
+    """`network fifo, reliable`. It is already applied to each `Message`."""
+
+    order: Order
+    reliable: bool
+    span: Span
+
+
+class Clocks(Placed, frozen=True):
+    """`clocks drift 1 percent`: numerator and denominator, in lowest terms and below one."""
+
+    drift: tuple[int, int]
+    span: Span
+
+
 class Message(Placed, frozen=True):
-    """`message M(…)` with the channels it travels on; none if nothing sends it."""
+    """`message M(…)` with the channels it travels on; none if nothing sends it.
+
+    `order` and `reliable` describe its links: its own words, combined with those of `network`.
+    """
 
     name: str
     fields: tuple[Field, ...]
     channels: tuple[Channel, ...]
     doc: str | None
     span: Span
+    order: Order = "any"
+    reliable: bool = False
 
     def ways(self, sender: RoleType) -> tuple[Channel, ...]:
         """Return the channels on which nodes of a role can send it, correct or faulty."""
@@ -134,7 +158,8 @@ class Variable(Placed, frozen=True):
     """A variable of a role, or (`role` is None) a ghost variable of the whole protocol.
 
     `initial` is None where the default of the type is meant, and for constants, which may
-    have any value.
+    have any value. A constant without a role is shared by all nodes; a constant function is a
+    map, whose key is a tuple if there are several parameters.
     """
 
     role: RoleType | None
@@ -256,7 +281,8 @@ class SingleNode(Placed, frozen=True):
 class Read(Placed, frozen=True):
     """A variable of a node: of `self` in a handler, of any node in a formula.
 
-    `node` is None for a ghost variable of the whole protocol.
+    `node` is None for a ghost variable of the whole protocol and for a shared constant. For a
+    variable of an object it is a `SingleNode` in formulas.
     """
 
     node: Expression | None
@@ -435,10 +461,28 @@ class Member(Placed, frozen=True):
 
 
 class Includes(Placed, frozen=True):
-    """`s includes Q`: the set has a `Q` in it."""
+    """`s includes Q`: the set has a `Q` in it.
+
+    In `s includes Q of base`, only the members of the set `base` count, and `total` is its size.
+    `quorum` is the declared type in both forms.
+    """
 
     set: Expression
     quorum: QuorumType
+    span: Span
+    type: BoolType = BOOL
+    base: Expression | None = None
+
+
+class QuorumOf(Placed, frozen=True):
+    """`quorum`, a `Local` of a `relative` quorum type, is a quorum of the set `base`.
+
+    It occurs only as the left operand of the body of a `Quantified` that binds just this local:
+    `forall q: Q of e: f` is `forall q: QuorumOf(q, e) implies f`, and `exists` has `and`.
+    """
+
+    quorum: Expression
+    base: Expression
     span: Span
     type: BoolType = BOOL
 
@@ -534,7 +578,83 @@ class Sent(Placed, frozen=True):
     old: bool = False
 
 
-Observed: TypeAlias = Read | InState | InPhase | Sent
+class Pending(Placed, frozen=True):
+    """`pending M(…) from a to b`: a copy that matches `event` is in flight; formulas only.
+
+    With `twice` it is `repeated(pending …)`: at least two copies, on any of the matching links.
+    Here and in `Ahead` and `PendingSum`, the event is a pattern for a message whose order is not
+    "any", and its `old` says which state is read.
+    """
+
+    event: Sent
+    span: Span
+    twice: bool = False
+    type: BoolType = BOOL
+
+
+class Ahead(Placed, frozen=True):
+    """`pending A(…) … before pending B(…) …`: a copy of `first` is ahead of a copy of `second`.
+
+    Both messages are fifo. Both events have the same sender and the same receiver, neither None.
+    """
+
+    first: Sent
+    second: Sent
+    span: Span
+    type: BoolType = BOOL
+
+
+class PendingSum(Placed, frozen=True):
+    """`sum(e for pending M(x) to b where c)`: a term for each matching copy in flight.
+
+    Each of `bindings` occurs once in `event`, as a whole argument, the sender or the receiver, and
+    takes its value from the copy. `size(pending …)` has the element 1.
+    """
+
+    bindings: tuple[Binding, ...]
+    event: Sent
+    condition: Expression | None
+    element: Expression
+    span: Span
+    type: IntType = INT
+
+
+class Now(Placed, frozen=True):
+    """`now` (then `node` is `self`) or `n.now`: the node's clock in milliseconds."""
+
+    node: Expression
+    span: Span
+    type: IntType = INT
+    old: bool = False
+
+
+class Deadline(Placed, frozen=True):
+    """`deadline(n.timer(a))`: the earliest `n.now` at which it fires, none if idle; formulas only."""
+
+    node: Expression
+    timer: Timer
+    arguments: tuple[Expression, ...]
+    span: Span
+    type: OptionType = OptionType(INT)
+    old: bool = False
+
+
+class Operation(Placed, frozen=True):
+    """`invoked R(…) at n` for a request, `linearized O(…) at n` for an output; formulas only.
+
+    `claim` is the name of a `Linearizable`. None stands for "any", as in `Sent`.
+    """
+
+    claim: str
+    subject: Request | Output
+    arguments: tuple[Expression | None, ...]
+    node: Expression | None
+    span: Span
+    type: BoolType = BOOL
+    old: bool = False
+
+
+Observed: TypeAlias = Read | InState | InPhase | Sent | Now | Deadline | Operation
 """What reads the state. In a property, one that is `old` reads it before a step."""
 
 
@@ -853,6 +973,10 @@ Condition: TypeAlias = Union[
     QuantifiedIn,
     Sent,
     Recalled,
+    Pending,
+    Ahead,
+    Operation,
+    QuorumOf,
     CallDefinition,
     IsPrefix,
     IsCase,
@@ -905,6 +1029,9 @@ Expression: TypeAlias = Union[
     Updated,
     UnionValue,
     Content,
+    PendingSum,
+    Now,
+    Deadline,
 ]
 
 
@@ -1144,6 +1271,18 @@ class Perform(Placed, frozen=True):
     span: Span
 
 
+class Linearize(Placed, frozen=True):
+    """`linearize e`: a linearization point of the `Linearizable` named `claim`; a ghost statement.
+
+    `operation` is the identifier if the claim has `by`, and otherwise the node. The checker fills
+    it in for a bare `linearize`.
+    """
+
+    claim: str
+    operation: Expression
+    span: Span
+
+
 Statement: TypeAlias = Union[
     Perform,
     Assign,
@@ -1162,6 +1301,7 @@ Statement: TypeAlias = Union[
     Require,
     Assert,
     Assume,
+    Linearize,
 ]
 
 
@@ -1251,6 +1391,22 @@ class Role(Placed, frozen=True):
     stops: bool = False
 
 
+class Linearizable(Placed, frozen=True):
+    """`linearizable name: Object by field`; `object` is the type of one of `Protocol.objects`.
+
+    `requests` are those that the object handles, and `outputs` those that it makes. With `by`, each
+    of them has a field of that name, and all these fields have one type.
+    """
+
+    name: str
+    object: RoleType
+    by: str | None
+    requests: tuple[Request, ...]
+    outputs: tuple[Output, ...]
+    doc: str | None
+    span: Span
+
+
 # --- scenarios ---------------------------------------------------------------------------
 
 
@@ -1295,7 +1451,12 @@ class Scenario(Placed, frozen=True):
 
 
 class Protocol(Placed, frozen=True):
-    """A whole spec, checked. All tuples are in source order."""
+    """A whole spec, checked. All tuples are in source order.
+
+    `objects` are the sequential objects. Each is described as a single role that never crashes, but
+    is not among `roles`, nor among the roles of a request or output. It has one unguarded handler
+    per request, which makes no choices and exactly one output on every path.
+    """
 
     name: str
     doc: str | None
@@ -1323,6 +1484,11 @@ class Protocol(Placed, frozen=True):
     integers: bool = False  # whether any occur, other than in thresholds and their assumptions
     imports: tuple[Source, ...] = ()  # the other files that were read
     unions: tuple[UnionType, ...] = ()
+    network: Network | None = None
+    clocks: Clocks | None = None
+    constants: tuple[Variable, ...] = ()  # shared by all nodes
+    objects: tuple[Role, ...] = ()
+    linearizables: tuple[Linearizable, ...] = ()
 
 
 def walk(node: object) -> Iterator[object]:

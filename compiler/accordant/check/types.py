@@ -85,14 +85,19 @@ Counted: TypeAlias = RoleType | EnumType | OpaqueType
 
 
 class QuorumType(Placed, frozen=True):
-    """A quorum; a value is a finite set of values of the type `of` that meets the threshold."""
+    """A quorum; a value is a finite set of values of the type `of` that meets the threshold.
+
+    `relative` is the type of `q` in `forall q: Q of s`: a set together with a quorum of that set.
+    Only quantified variables have it.
+    """
 
     name: str
     of: Counted
     span: Span
+    relative: bool = False
 
     def __str__(self) -> str:
-        return self.name
+        return f"{self.name} of a set" if self.relative else self.name
 
 
 class RecordType(Placed, frozen=True):

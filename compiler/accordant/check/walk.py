@@ -58,7 +58,11 @@ def parts(node: checked.Expression) -> tuple[checked.Expression, ...]:
             return (node.left, node.right)
         case checked.Member():
             return (node.element, node.set)
-        case checked.Includes() | checked.Size():
+        case checked.Includes():
+            return (node.set,) if node.base is None else (node.set, node.base)
+        case checked.QuorumOf():
+            return (node.quorum, node.base)
+        case checked.Size():
             return (node.set,)
         case checked.Conditional():
             return (node.condition, node.then, node.otherwise)
@@ -67,7 +71,7 @@ def parts(node: checked.Expression) -> tuple[checked.Expression, ...]:
         case checked.Sum() | checked.SetOf():
             inner = (*(one.domain for one in node.ranges), node.condition, node.element)
             return tuple(part for part in inner if part is not None)
-        case checked.InState() | checked.InPhase() | checked.IsFaulty():
+        case checked.InState() | checked.InPhase() | checked.IsFaulty() | checked.Now():
             return (node.node,)
         case checked.IsSome() | checked.Match() | checked.IsCase() | checked.Content():
             return (node.subject,)
@@ -81,6 +85,17 @@ def parts(node: checked.Expression) -> tuple[checked.Expression, ...]:
             )
         case checked.Recalled():
             return node.events
+        case checked.Pending():
+            return (node.event,)
+        case checked.Ahead():
+            return (node.first, node.second)
+        case checked.PendingSum():
+            inner = (node.event, node.condition, node.element)
+            return tuple(part for part in inner if part is not None)
+        case checked.Deadline():
+            return (node.node, *node.arguments)
+        case checked.Operation():
+            return tuple(part for part in (*node.arguments, node.node) if part is not None)
         case checked.CallDefinition() | checked.AskValue():
             return node.arguments
         case checked.Call():
@@ -149,6 +164,8 @@ def own_expressions(statement: checked.Statement) -> tuple[checked.Expression, .
             return bounds if owner is None else (*bounds, owner)
         case checked.Require() | checked.Assert() | checked.Assume():
             return (statement.condition,)
+        case checked.Linearize():
+            return (statement.operation,)
         case _:
             assert_never(statement)
 
@@ -175,6 +192,7 @@ def inner_blocks(statement: checked.Statement) -> tuple[tuple[checked.Statement,
             | checked.Require()
             | checked.Assert()
             | checked.Assume()
+            | checked.Linearize()
         ):
             return ()
         case _:
