@@ -244,9 +244,14 @@ class Codec:
             case _:
                 assert_never(shape)
 
+    @staticmethod
+    def pairs(key: ConstantShape, table: Mapping[str, Json]) -> list[Json]:
+        """Return a JSON object or TOML table as pairs, with keys of the shape `key`."""
+        return [[_key(key, text), value] for text, value in table.items()]
+
     def _map(self, shape: MapShape, data: Json) -> dict[Any, Any]:
         if shape.frozen and isinstance(data, dict):
-            data = [[_key(shape.key, key), value] for key, value in data.items()]
+            data = self.pairs(shape.key, data)
         entries: dict[Any, Any] = {}
         for pair in _expect(data, list, "a list of pairs of a key and a value"):
             if not isinstance(pair, list) or len(pair) != 2:
@@ -309,6 +314,8 @@ def _expect(data: Json, type_: type, what: str) -> Any:
 
 def _key(shape: ConstantShape, text: object) -> Json:
     """Return the key of a map for that of a JSON object or TOML table, which is always a string."""
+    if isinstance(shape, ClassShape) and shape.ordered and len(shape.parts) == 1:
+        return [_key(shape.parts[0], text)]
     if isinstance(text, str) and isinstance(shape, BoolShape | IntShape | IntegerShape):
         with suppress(ValueError):
             return json.loads(text)

@@ -8,7 +8,7 @@ step takes an event and returns the effects as data, or None if the event is ign
 from __future__ import annotations
 
 from collections.abc import Hashable, Mapping, Sequence
-from typing import Any, ClassVar, Protocol, TypeAlias
+from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
 
 NodeId: TypeAlias = str
 
@@ -107,7 +107,8 @@ class Role(Protocol):
 
     Each method returns the effects, or None if the event is ignored; then nothing has
     changed. If the only effect is `Ask`, nothing has changed either, and the step is to be
-    taken again with the answer.
+    taken again with the answer. In a module with `CLOCK_DRIFT`, each method also requires the
+    keyword `now`; `step.call` passes it.
     """
 
     ROLE: ClassVar[str]
@@ -228,6 +229,53 @@ def most_faulty(module: Module, cluster: Any) -> Mapping[str, int]:
     """Return how many nodes of a role may be Byzantine in `cluster`, where any may."""
     limits: Mapping[str, int] = module.most_faulty(cluster) if forgeable(module) else {}
     return {role: max(0, limit) for role, limit in limits.items()}
+
+
+class Link(NamedTuple):
+    """The guarantees of the links that a message travels on."""
+
+    order: Literal["any", "at most once", "fifo"] = "any"
+    reliable: bool = False
+
+    @property
+    def once(self) -> bool:
+        """Whether each send is delivered at most once."""
+        return self.order != "any"
+
+    @property
+    def durable(self) -> bool:
+        """Whether a message survives crashes and broken connections."""
+        return self.order == "fifo" or self.reliable
+
+
+def links(module: Module) -> dict[type, Link]:
+    """Return the links of the message classes that do not have the default ones."""
+    table: Mapping[str, Any] = _optional(module, "LINKS", Mapping) or {}
+    return {module.MESSAGES[name]: Link(*link) for name, link in table.items()}
+
+
+NANOSECONDS: Final = 1_000_000
+"""In a millisecond. Exact clock readings are in nanoseconds; `now` is one rounded down to ms."""
+
+
+def clock_drift(module: Module) -> tuple[int, int] | None:
+    """Return the bound on clock drift as numerator and denominator; None without clocks."""
+    found: tuple[int, int] | None = _optional(module, "CLOCK_DRIFT", tuple)
+    return found
+
+
+def shared_fields(module: Module) -> Mapping[str, str]:
+    """Return the field of `Cluster` for each shared constant, by its name in the spec."""
+    found: Mapping[str, str] = _optional(module, "SHARED_CONSTANTS", Mapping) or {}
+    return found
+
+
+def _optional(module: Module, name: str, kind: type) -> Any:
+    """Return a table that not every module has. Its name yields to those of the spec's classes."""
+    names = vars(module)
+    while name in names and not isinstance(names[name], kind):
+        name += "_"
+    return names.get(name)
 
 
 SCALARS = ("PROTOCOL", "SPEC", "SPEC_SHA256", "PROVED")

@@ -19,7 +19,7 @@ from typing import Final, cast
 
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.contract import CLASSES, METHODS, SCALARS, TABLES, Module
+from accordant_runtime.contract import CLASSES, METHODS, SCALARS, TABLES, Module, clock_drift, links
 from accordant_runtime.types import Types, TypeTableError
 
 _MARKS: Final = (rb"(?m)^PROTOCOL: Final = ", rb"(?m)^SPEC_SHA256: Final = ")
@@ -108,6 +108,7 @@ def conformance(module: ModuleType) -> tuple[str, ...]:
         for field in names["CLUSTER_FIELDS"].values()
         if field not in fields
     ]
+    problems += _declarations(cast(Module, module))
     try:
         if not problems:
             Types(cast(Module, module)).check()
@@ -116,6 +117,23 @@ def conformance(module: ModuleType) -> tuple[str, ...]:
     except RecursionError:
         problems.append("`TYPES` has a type that contains itself")
     return tuple(problems)
+
+
+def _declarations(module: Module) -> list[str]:
+    """Return the problems of the module's links and clocks: guarantees that we cannot provide."""
+    try:
+        known = all(
+            link.order in ("any", "at most once", "fifo") for link in links(module).values()
+        )
+    except (KeyError, TypeError):
+        known = False
+    problems = [] if known else ["`LINKS` has an entry that this runtime does not know"]
+    match clock_drift(module):
+        case None:
+            return problems
+        case (int(numerator), int(denominator)) if 0 <= numerator < denominator:
+            return problems
+    return [*problems, "`CLOCK_DRIFT` is not a fraction below 1"]
 
 
 def _is_table(value: object) -> bool:

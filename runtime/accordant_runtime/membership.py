@@ -5,24 +5,37 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from accordant_common.errors import AccordantError
+from accordant_runtime.constants import complete_cluster
+from accordant_runtime.contract import Module
+from accordant_runtime.roster import ClusterError, by_role, nodes, parameters
 
-from accordant_runtime.contract import Module, NodeId
+__all__ = [
+    "DEFAULT_SIZE",
+    "ClusterError",
+    "by_role",
+    "make_cluster",
+    "node_prefixes",
+    "nodes",
+    "parameters",
+]
 
 DEFAULT_SIZE = 3
 
 
-class ClusterError(AccordantError):
-    """A cluster cannot be made as asked for; the message says why and what is possible."""
-
-
-def make_cluster(module: Module, sizes: Mapping[str, int] | None = None) -> Any:
+def make_cluster(
+    module: Module,
+    sizes: Mapping[str, int] | None = None,
+    shared: Mapping[str, Any] | None = None,
+) -> Any:
     """Return the module's `Cluster` with `sizes` nodes of each role, and its parameters.
 
     `sizes` maps names of roles to numbers of nodes and names of parameters to values. A role
     that is left out has one node if it is single and else `DEFAULT_SIZE`; a parameter that is
     left out is an error, since what it may be is known to the spec alone. Nodes are called
     after their role: `a1`, `a2` for an acceptor, or more letters where one is ambiguous.
+
+    `shared` has shared constants by name. For those that are left out, a set of nodes has all of
+    them and a function to a role is round robin, unless the spec's assumptions need other values.
     """
     given = dict(sizes or {})
     unknown = [name for name in given if name not in module.CLUSTER_FIELDS]
@@ -44,7 +57,7 @@ def make_cluster(module: Module, sizes: Mapping[str, int] | None = None) -> Any:
         size = given.get(name, 1 if name in module.SINGLE else DEFAULT_SIZE)
         values[field] = tuple(f"{prefixes[name]}{number}" for number in range(1, size + 1))
     try:
-        return module.Cluster(**values)
+        return complete_cluster(module, values, shared or {})
     except (TypeError, ValueError) as error:
         raise ClusterError(str(error)) from None
 
@@ -64,26 +77,3 @@ def node_prefixes(roles: tuple[str, ...]) -> dict[str, str]:
             lower + "_",
         )
     return prefixes
-
-
-def nodes(module: Module, cluster: Any) -> dict[NodeId, str]:
-    """Return the role of each node, in the order of roles and of nodes in them."""
-    return {
-        node: role
-        for role in module.ROLES
-        for node in getattr(cluster, module.CLUSTER_FIELDS[role])
-    }
-
-
-def by_role(module: Module, cluster: Any) -> dict[str, tuple[NodeId, ...]]:
-    """Return the nodes of each role."""
-    return {role: tuple(getattr(cluster, module.CLUSTER_FIELDS[role])) for role in module.ROLES}
-
-
-def parameters(module: Module, cluster: Any) -> dict[str, int]:
-    """Return the value of each parameter of the protocol."""
-    return {
-        name: getattr(cluster, field)
-        for name, field in module.CLUSTER_FIELDS.items()
-        if name not in module.ROLES
-    }

@@ -1,8 +1,8 @@
 """Schedules: executions written down so that they can be read, kept, and run again exactly.
 
 A schedule is JSON: a header that says which protocol, which version of its spec and which
-cluster, and the list of steps. It holds no random choice and no time; nothing but the order
-of the steps decides what the nodes do.
+cluster, and the list of steps. It holds no random choice; nothing but the steps and their
+order decides what the nodes do.
 
     {
       "protocol": "Paxos",
@@ -22,6 +22,10 @@ of the steps decides what the nodes do.
 
 Where nodes may be Byzantine, `{"step": "forge", "node": "n1", "to": "n2", "message": …}` is one of
 them sending what it likes.
+
+With shared constants, the header has `"shared"`. With clocks, it has their first readings in
+nanoseconds, `"clocks": {"p1": 0, …}`; `{"step": "tick", "clocks": …}` lets time pass until they
+have other readings, and the step of a handler has `"now"`, in milliseconds.
 """
 
 from __future__ import annotations
@@ -34,18 +38,20 @@ from typing import Any, assert_never
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.codec import Codec, CodecError, Json
-from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.contract import Module, NodeId, clock_drift
 from accordant_runtime.membership import nodes, parameters
+from accordant_runtime.shared import build_cluster, decode_shared, encode_shared
 from accordant_runtime.step import (
     Crash,
     Deliver,
+    Entry,
     Forge,
     Handled,
     Recover,
     Request,
     Restart,
     Start,
-    Step,
+    Tick,
     Timeout,
 )
 
@@ -61,16 +67,18 @@ class Schedule:
     """An execution of `protocol` on `cluster`.
 
     `constants` maps a node to its constants by name. `spec_sha256` is that of the module
-    that the schedule was made with; an empty one fits any.
+    that the schedule was made with; an empty one fits any. `clocks` are the readings before the
+    first step, in nanoseconds; a clock that is left out starts at 0.
     """
 
     protocol: str
     spec_sha256: str
     cluster: Any
     constants: Mapping[NodeId, Mapping[str, object]] = field(default_factory=dict)
-    steps: tuple[Step, ...] = ()
+    steps: tuple[Entry, ...] = ()
+    clocks: Mapping[NodeId, int] = field(default_factory=dict)
 
-    def with_steps(self, steps: tuple[Step, ...]) -> Schedule:
+    def with_steps(self, steps: tuple[Entry, ...]) -> Schedule:
         """Return the schedule with other steps."""
         return replace(self, steps=steps)
 
@@ -78,11 +86,14 @@ class Schedule:
 def schedule_for(
     module: Module,
     cluster: Any,
-    steps: tuple[Step, ...],
+    steps: tuple[Entry, ...],
     constants: Mapping[NodeId, Mapping[str, object]] | None = None,
+    clocks: Mapping[NodeId, int] | None = None,
 ) -> Schedule:
     """Return a schedule of `steps` for the module."""
-    return Schedule(module.PROTOCOL, module.SPEC_SHA256, cluster, constants or {}, steps)
+    return Schedule(
+        module.PROTOCOL, module.SPEC_SHA256, cluster, constants or {}, steps, clocks or {}
+    )
 
 
 # --- writing -----------------------------------------------------------------------------
@@ -91,7 +102,7 @@ def schedule_for(
 def dumps(module: Module, schedule: Schedule) -> str:
     """Return the schedule as JSON text, one step a line."""
     codec, roles = Codec(module), nodes(module, schedule.cluster)
-    header = {
+    header: dict[str, Json] = {
         "protocol": schedule.protocol,
         "spec_sha256": schedule.spec_sha256,
         "cluster": {
@@ -105,14 +116,19 @@ def dumps(module: Module, schedule: Schedule) -> str:
             if values and node in roles
         },
     }
+    if shared := encode_shared(module, schedule.cluster):
+        header["shared"] = shared
+    if schedule.clocks:
+        header["clocks"] = dict(schedule.clocks)
     lines = [f"  {json.dumps(key)}: {json.dumps(value)}," for key, value in header.items()]
     steps = [f"    {json.dumps(encode_step(codec, step))}" for step in schedule.steps]
     body = "[]" if not steps else "[\n" + ",\n".join(steps) + "\n  ]"
     return "{\n" + "\n".join(lines) + f'\n  "steps": {body}\n' + "}\n"
 
 
-def encode_step(codec: Codec, step: Step) -> Json:
+def encode_step(codec: Codec, step: Entry) -> Json:
     """Return one step as JSON."""
+    data: dict[str, Json]
     match step:
         case Deliver(node=node, sender=sender, message=message):
             data = {
@@ -137,8 +153,12 @@ def encode_step(codec: Codec, step: Step) -> Json:
         case Forge(node=node, receiver=receiver, message=message):
             sent = codec.encode_message(message)
             return {"step": "forge", "node": node, "to": receiver, "message": sent}
+        case Tick(clocks=clocks):
+            return {"step": "tick", "clocks": dict(clocks)}
         case _:
             assert_never(step)
+    if step.now is not None:
+        data["now"] = step.now
     if step.answers:
         data["answers"] = {name: codec.encode(value) for name, value in step.answers}
     return data
@@ -173,11 +193,25 @@ def loads(module: Module, text: str) -> Schedule:
     if not isinstance(given, list):
         raise ScheduleError("`steps` is not a list")
     steps = tuple(_step(module, codec, roles, index, step) for index, step in enumerate(given))
-    return Schedule(module.PROTOCOL, str(data.get("spec_sha256", "")), cluster, constants, steps)
+    clocks = _clocks(module, roles, data["clocks"], "clocks") if "clocks" in data else {}
+    sha256 = str(data.get("spec_sha256", ""))
+    return Schedule(module.PROTOCOL, sha256, cluster, constants, steps, clocks)
+
+
+def _clocks(
+    module: Module, roles: Mapping[NodeId, str], data: Json, where: str
+) -> dict[NodeId, int]:
+    if clock_drift(module) is None:
+        raise ScheduleError(f"{where}: the spec declares no clocks")
+    if not isinstance(data, dict) or data.keys() != roles.keys():
+        raise ScheduleError(f"{where}: `clocks` needs a reading for each of {', '.join(roles)}")
+    if not all(type(reading) is int and reading >= 0 for reading in data.values()):
+        raise ScheduleError(f"{where}: a clock reading is a number of nanoseconds, 0 or more")
+    return {node: data[node] for node in roles}
 
 
 def decode_cluster(module: Module, data: Json) -> Any:
-    """Return the cluster that `cluster` and `parameters` of `data` say; raise ScheduleError."""
+    """Return the cluster in `cluster`, `parameters` and `shared` of `data`; raise ScheduleError."""
     roles, values = data.get("cluster"), data.get("parameters", {})
     if not isinstance(roles, dict) or not isinstance(values, dict):
         raise ScheduleError("`cluster` and `parameters` are objects")
@@ -193,18 +227,20 @@ def decode_cluster(module: Module, data: Json) -> Any:
         else:
             raise ScheduleError(f"parameters: `{name}` needs a number")
     try:
-        return module.Cluster(**fields)
-    except (TypeError, ValueError) as error:
+        return build_cluster(module, fields, decode_shared(module, data.get("shared", {})))
+    except (CodecError, TypeError, ValueError) as error:
         raise ScheduleError(f"cluster: {error}") from None
 
 
 def _step(
     module: Module, codec: Codec, roles: Mapping[NodeId, str], index: int, data: Json
-) -> Step:
+) -> Entry:
     where = f"step {index + 1}"
     if not isinstance(data, dict):
         raise ScheduleError(f"{where}: not an object")
     kind = data.get("step")
+    if kind == "tick":
+        return Tick(tuple(_clocks(module, roles, data.get("clocks"), where).items()))
     node = data.get("to" if kind == "deliver" else "node")
     if not isinstance(node, str) or node not in roles:
         raise ScheduleError(f"{where}: no node is called {node!r}")
@@ -237,25 +273,30 @@ def decode_handled(
     if not isinstance(given, dict):
         raise ScheduleError("`answers` is not an object")
     answers = codec.decode_answers(given)
+    now = data.get("now")
+    if now is not None and clock_drift(module) is None:
+        raise ScheduleError("the step has `now`, but the spec declares no clocks")
+    if now is not None and (type(now) is not int or now < 0):
+        raise ScheduleError("`now` is a number of milliseconds, 0 or more")
     match data.get("step"):
         case "deliver":
             if data.get("from") not in roles:
                 raise ScheduleError(f"no node is called {data.get('from')!r}")
             message = codec.decode_message(module.MESSAGES, data.get("message"))
-            return Deliver(node, data["from"], message, answers)
+            return Deliver(node, data["from"], message, answers, now)
         case "request":
             request = codec.decode_message(module.REQUESTS, data.get("request"))
-            return Request(node, request, answers)
+            return Request(node, request, answers, now)
         case "timeout":
             timers = {
                 timer: class_
                 for (role, timer), class_ in module.TIMERS.items()
                 if role == roles[node]
             }
-            return Timeout(node, codec.decode_message(timers, data.get("timer")), answers)
+            return Timeout(node, codec.decode_message(timers, data.get("timer")), answers, now)
         case "start":
-            return Start(node, answers)
+            return Start(node, answers, now)
         case "recover":
-            return Recover(node, answers)
+            return Recover(node, answers, now)
         case kind:
             raise ScheduleError(f"{kind!r} is not a step")

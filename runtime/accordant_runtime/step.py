@@ -3,14 +3,16 @@
 An execution is the order of its steps. A message may be delivered any number of times once it
 was sent, and what is never delivered was lost, so a list of steps says everything that loss,
 duplication, reordering and partitions did to the nodes.
+
+In a module with clocks, `now` of a step is the node's clock in milliseconds; otherwise it is None.
 """
 
 from __future__ import annotations
 
 import re
 import traceback
-from dataclasses import dataclass, replace
-from typing import Final, Literal, TypeAlias, Union, assert_never
+from dataclasses import dataclass, field, replace
+from typing import Any, Final, Literal, TypeAlias, Union, assert_never
 
 from accordant_runtime.contract import Answers, Effects, Message, NodeId, Role
 
@@ -28,6 +30,7 @@ class Deliver:
     sender: NodeId
     message: Message
     answers: AnswerPairs = ()
+    now: int | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +40,7 @@ class Request:
     node: NodeId
     request: Message
     answers: AnswerPairs = ()
+    now: int | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +50,7 @@ class Timeout:
     node: NodeId
     timer: Message
     answers: AnswerPairs = ()
+    now: int | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +59,7 @@ class Start:
 
     node: NodeId
     answers: AnswerPairs = ()
+    now: int | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +68,7 @@ class Recover:
 
     node: NodeId
     answers: AnswerPairs = ()
+    now: int | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,25 +100,36 @@ class Forge:
     message: Message
 
 
+@dataclass(frozen=True, slots=True)
+class Tick:
+    """Time passes, until the clocks of the nodes have these readings, in nanoseconds."""
+
+    clocks: tuple[tuple[NodeId, int], ...]
+
+
 Handled: TypeAlias = Union[Deliver, Request, Timeout, Start, Recover]
 """The steps that a handler of the node takes."""
 
 Step: TypeAlias = Union[Handled, Crash, Restart, Forge]
 
+Entry: TypeAlias = Union[Step, Tick]
+"""What a schedule consists of: the steps of nodes, and in a module with clocks, ticks."""
+
 
 def call(code: Role, step: Handled, answers: Answers) -> Effects | None:
     """Have `code` take `step` with `answers`; return what it returns."""
+    clock: dict[str, Any] = {} if step.now is None else {"now": step.now}
     match step:
         case Deliver(sender=sender, message=message):
-            return code.deliver(message, sender, answers)
+            return code.deliver(message, sender, answers, **clock)
         case Request(request=request):
-            return code.request(request, answers)
+            return code.request(request, answers, **clock)
         case Timeout(timer=timer):
-            return code.timeout(timer, answers)
+            return code.timeout(timer, answers, **clock)
         case Start():
-            return code.start(answers)
+            return code.start(answers, **clock)
         case Recover():
-            return code.recover(answers)
+            return code.recover(answers, **clock)
         case _:
             assert_never(step)
 

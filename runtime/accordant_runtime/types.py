@@ -9,7 +9,7 @@ from typing import Any, TypeAlias, TypeVar, Union, assert_never
 
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.contract import Module
+from accordant_runtime.contract import Module, shared_fields
 from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.legacy_types import derive_table, from_annotation
 
@@ -276,6 +276,8 @@ class Types:
         self.answers()
         for role in module.ROLES.values():
             self.constants(role), self.variables(role), self._role(role, "handles", list)
+        if not set(shared_fields(module).values()) <= self.shared().keys():
+            raise self._unknown("Cluster")
 
     def has_integers(self) -> bool:
         """Whether the type `int` occurs in the table."""
@@ -329,6 +331,19 @@ class Types:
     def variables(self, role: Any) -> dict[str, ConstantShape]:
         """Return the shapes of a role's variables by attribute; older modules state none."""
         return {name: self._stored(type_) for name, type_ in self._role(role, "variables").items()}
+
+    def shared(self) -> dict[str, tuple[tuple[Shape, ...], Shape]]:
+        """Return the arguments and the type of each shared constant, by its field of `Cluster`."""
+        match self.table.get("Cluster", ("cluster", {})):
+            case ("cluster", {**fields}):
+                return {str(field): self._signature(type_) for field, type_ in fields.items()}
+        raise self._unknown("Cluster")
+
+    def _signature(self, type_: Any) -> tuple[tuple[Shape, ...], Shape]:
+        match type_:
+            case ("function", *arguments, result):
+                return tuple(map(self._shape, arguments)), self._shape(result)
+        return (), self._shape(type_)
 
     def handlers(self, role: Any, event: Any) -> bool:
         """Whether a handler of `role` takes an `event` (a message, request or timer class)."""

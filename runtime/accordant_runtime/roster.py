@@ -1,0 +1,36 @@
+"""The nodes and parameters of a module's `Cluster`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from accordant_common.errors import AccordantError
+
+from accordant_runtime.contract import Module, NodeId
+
+
+class ClusterError(AccordantError):
+    """A cluster cannot be made as asked for; the message says why and what is possible."""
+
+
+def nodes(module: Module, cluster: Any) -> dict[NodeId, str]:
+    """Return the role of each node, in the order of roles and of nodes in them."""
+    return {
+        node: role
+        for role in module.ROLES
+        for node in getattr(cluster, module.CLUSTER_FIELDS[role])
+    }
+
+
+def by_role(module: Module, cluster: Any) -> dict[str, tuple[NodeId, ...]]:
+    """Return the nodes of each role."""
+    return {role: tuple(getattr(cluster, module.CLUSTER_FIELDS[role])) for role in module.ROLES}
+
+
+def parameters(module: Module, cluster: Any) -> dict[str, int]:
+    """Return the value of each parameter of the protocol."""
+    return {
+        name: getattr(cluster, field)
+        for name, field in module.CLUSTER_FIELDS.items()
+        if name not in module.ROLES
+    }
