@@ -74,9 +74,12 @@ def told(model: Model, trace: Trace, again: bool = False) -> str:
 
 def _broken(model: Model, execution: Reachable) -> tuple[str, str, tuple[Moment, ...]]:
     """Return what is said of an execution that breaks something: message, details and steps."""
+    from accordant.report.text.links import exclusion_lines
+
     steps = plural(len(execution.trace.steps), "step")
     message = f"{execution.name} is violated by an execution of {steps}"
-    return message, told(model, execution.trace), moments(model, execution.trace)
+    details = "\n".join((told(model, execution.trace), *exclusion_lines(model, execution)))
+    return message, details, moments(model, execution.trace)
 
 
 # --- verify and build ---------------------------------------------------------------------------

@@ -67,6 +67,7 @@ def verify_part(data: Data, text: str, spec: str) -> Part:
                 for f in data["facts"]
                 if "regions" in f
             ),
+            *(f"Assumed, and provided by the runtime: {d['text']}" for d in data["environment"]),
             *(f"{one['severity']}: {one['message']}" for one in data["findings"]),
         ),
         claims=claims,
@@ -235,7 +236,7 @@ class _Executions:
             for one in same:
                 for other in one["others"]:
                     title = f"Another counterexample to {one['name']}"
-                    further = {**one, "execution": other, "searched": None}
+                    further = {**one, "execution": other, "searched": None, "excluded_by": ()}
                     self._add([further], title, "bad", f"{one['name']} is false here")
 
     def _add(self, shown: Sequence[Data], title: str, tone: Tone, ending: str) -> None:
@@ -247,7 +248,10 @@ class _Executions:
                 self._handlers,
                 title=title,
                 tone=tone,
-                remarks=_given(first["searched"]),
+                remarks=(
+                    *_given(first["searched"]),
+                    *(sentence(one["text"]) for one in first.get("excluded_by", ())),
+                ),
                 ending=ending,
                 ending_lines=lines_of(first["place"]),
             )

@@ -10,6 +10,7 @@ from accordant.model.term import INT
 from accordant.modelcheck.explicit.exhaustive import Exploration
 from accordant.modelcheck.scope import Scope
 from accordant.report.text.executions import trace_data
+from accordant.report.text.links import exclusion_data
 from accordant.verdict import Reachable
 
 
@@ -40,6 +41,7 @@ def exploration_data(model: Model, path: str, found: Exploration) -> dict[str, A
         "unsure": list(found.unsure),
         "broken": None if execution is None else execution.name,
         "execution": None if execution is None else trace_data(model, execution.trace),
+        "excluded_by": exclusion_data(model, execution),
         "searched": None if execution is None else execution.bound,
     }
 

@@ -9,8 +9,10 @@ from accordant.diagnostics import Span
 from accordant.model.layout import symbols_in
 from accordant.model.system import Eventuality, Model, Possibility
 from accordant.model.term import Symbol, symbols_of
+from accordant.report.text.environment import environment
 from accordant.report.text.executions import counterexample_data, trace_data
 from accordant.report.text.instances import ending
+from accordant.report.text.links import exclusion_data
 from accordant.verdict import (
     EventualityResult,
     FactProved,
@@ -47,6 +49,10 @@ def report_data(report: Report, path: str) -> dict[str, Any]:
         "rests_on": [_assumption(span) for span in report.rests_on],
         "seconds": round(report.seconds, 3),
         "assumptions": [_assumption(span) for span in report.model.assumed],
+        "environment": [
+            {"kind": one.kind, "text": one.text, "place": _place(one.span)}
+            for one in environment(report.model)
+        ],
         "inferred": list(report.inferred.names),
         "profile": profile,
         "actions": actions_data(report.model),
@@ -135,6 +141,7 @@ def _property(report: Report, result: PropertyResult) -> dict[str, Any]:
         "leans_on": list(result.leans_on),
         "rests_on": [_assumption(span) for span in result.rests_on],
         "execution": None,
+        "excluded_by": exclusion_data(report.model, result.execution),
         "others": [trace_data(report.model, other.trace) for other in result.others],
         "searched": None,
     }
@@ -160,6 +167,7 @@ def _in_instances(
         "instances": [],
         "skipped": [],
         "execution": None,
+        "excluded_by": exclusion_data(report.model, result.verdict),
         "endless": None,
         "searched": None,
         "reason": None,

@@ -8,6 +8,7 @@ from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.exhaustive import Ending, Exploration, Visited
 from accordant.report.text.executions import trace_diagram, trace_text
+from accordant.report.text.links import exclusion_lines
 from accordant.report.text.plurals import plural
 
 VACUOUS = "no instance of these sizes has an initial state that meets the assumptions"
@@ -39,6 +40,7 @@ def exploration_lines(model: Model, path: str, found: Exploration) -> Iterator[s
         yield from trace_text(model, found.found.trace).splitlines()
         yield ""
         yield from trace_diagram(model, found.found.trace).splitlines()
+        yield from exclusion_lines(model, found.found)
     yield ""
     yield _conclusion(model, found)
 

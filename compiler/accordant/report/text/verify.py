@@ -9,6 +9,7 @@ from typing import assert_never
 from accordant.diagnostics import Span
 from accordant.model.system import Eventuality, Model, Possibility
 from accordant.model.text import show_condition
+from accordant.report.text.environment import environment
 from accordant.report.text.instances import ending, gaps, seen, skipped
 from accordant.report.text.plurals import plural
 from accordant.report.text.undecided import undecided
@@ -106,6 +107,9 @@ _SECTIONS: Mapping[str, str] = {
 
 def _rest(report: Report) -> Iterator[str]:
     model = report.model
+    if declared := list(environment(model)):
+        yield "  assumed, and provided by the runtime"
+        yield from (f"    {one.text}" for one in declared)
     if model.assumed:
         yield "  assumed, not proved"
         yield from (f"    {line}" for line in assumptions(model))
@@ -285,7 +289,7 @@ def _executions(report: Report) -> Iterator[str]:
         else:
             is_ = "is" if len(group) == 1 else "are"
             yield f"{names} {is_} violated by this execution ({execution.bound}):"
-        yield from _told(report, execution)
+        yield from _counterexample(report, execution)
         yield from _other_ways(report, group)
     hidden = [e for g in groups if g not in loud for e in g]
     if hidden:
@@ -312,7 +316,7 @@ def _other_ways(report: Report, group: Sequence[Reachable]) -> Iterator[str]:
                 yield ""
                 how = _difference(result.execution, other)
                 yield f"another counterexample to {other.name}, {how}:"
-                yield from _told(report, other)
+                yield from _counterexample(report, other)
 
 
 def _difference(first: Reachable, other: Reachable) -> str:
@@ -332,6 +336,13 @@ def _same(one: Reachable, other: Reachable) -> bool:
         one.trace.steps == other.trace.steps
         and one.trace.states[0].fingerprint() == other.trace.states[0].fingerprint()
     )
+
+
+def _counterexample(report: Report, execution: Reachable) -> Iterator[str]:
+    from accordant.report.text.links import exclusion_lines
+
+    yield from _told(report, execution)
+    yield from exclusion_lines(report.model, execution)
 
 
 def _told(report: Report, execution: Reachable) -> Iterator[str]:
