@@ -29,11 +29,15 @@ class Effects:
         path: Term,
         loop: Loop,
         receiver: Term | Sort | None = None,
-    ) -> None:
-        """Add a statement that runs in each round of `loop` in which `path` holds."""
+    ) -> Effect:
+        """Add a statement that runs in each round of `loop` in which `path` holds.
+
+        Return its effect, as yet without fields.
+        """
         rounds = (*loop.variables, *loop.positions)
         condition = conjunction((loop.condition, loop.placed, path))
         self._found.append((Effect(kind, name, rounds, condition, (), receiver), arguments))
+        return self._found[-1][0]
 
     def lowered(self) -> Iterator[Effect]:
         """Yield the effects, as the model has them."""

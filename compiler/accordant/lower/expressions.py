@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from accordant.check import checked, types, walk
 from accordant.check.finiteness import is_nested_set
 from accordant.lower import values
+from accordant.lower.clock_terms import compare_clocks, lower_deadline, lower_now
 from accordant.lower.context import Context, has_index
 from accordant.lower.counters import Distances
 from accordant.lower.data import Data, is_case, lower_data
@@ -37,6 +38,7 @@ from accordant.lower.values import (
 from accordant.model import operations
 from accordant.model.sorts import MapSort, OrderedSort, QuorumSort, RoleSort
 from accordant.model.substitute import exists_conjunction
+from accordant.model.system import Effect
 from accordant.model.tags import padded
 from accordant.model.term import (
     FALSE,
@@ -90,6 +92,7 @@ class Scope(Context):
         self.own: Mapping[tuple[str, str], SymbolicValue] = {} if own is None else own
         self.before: Mapping[tuple[str, str], SymbolicValue] = {} if before is None else before
         self.records: list[Recorded] = []
+        self.timings: list[Effect] = []  # what the step has done to timers so far
         self._positive = True  # the polarity; it only chooses between equivalent forms
 
     # --- terms ---------------------------------------------------------------------------
@@ -192,6 +195,10 @@ class Scope(Context):
                 with self.ranging(ranges, expression.condition, True) as (variables, within):
                     summand = ite(within, self.term(expression.element), ZERO)
                 return Scalar(summation(variables, summand))
+            case checked.Now():
+                return Scalar(lower_now(self, expression))
+            case checked.Deadline():
+                return lower_deadline(self, expression, self.node, self.timings)
             case checked.Match() | checked.Survives():
                 raise AssertionError(f"{type(expression).__name__} is lowered where it stands")
             case _:
@@ -279,6 +286,7 @@ class Scope(Context):
         """Return a scope that keeps the present values."""
         scope = Scope(self.storage, self.names, self.node, dict(self.own), self.before)
         scope.records, scope.guarded = list(self.records), self.guarded
+        scope.timings = list(self.timings)
         scope.locals, scope.executes = dict(self.locals), self.executes
         return scope
 
@@ -393,6 +401,8 @@ class Scope(Context):
         return disjunction((Apply(following, (other, subject)), none_before))
 
     def _compare(self, expression: checked.Compare) -> Term:
+        if (exact := compare_clocks(self, expression)) is not None:
+            return exact
         operator, sides = expression.operator, (expression.left, expression.right)
         chains = [] if self.computes else [walk.steps(side) for side in sides]
         links = [link for _, own in chains for link in own]

@@ -22,6 +22,8 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import assert_never
 
+from msgspec.structs import replace
+
 from accordant.check import checked
 from accordant.lower import values
 from accordant.lower.assignments import Assigned, Loop, assign, clear
@@ -259,13 +261,14 @@ class HandlerScope(StepScope):
     # --- timers ------------------------------------------------------------------------------
 
     def _time(self, statement: checked.Arm | checked.Disarm, path: Term, loop: Loop) -> None:
-        """Note which timers a statement arms or disarms. In the model any may fire at any time."""
+        """Note which timers a statement arms or disarms; without clocks no proof depends on it."""
         arguments = [self.packed(argument) for argument in statement.arguments]
         loop = self._widened(loop)
         kind: EffectKind = "disarm"
         if isinstance(statement, checked.Arm):
             kind = "arm if idle" if statement.if_idle else "arm"
-        self.effects.add(kind, statement.timer.name, arguments, path, loop)
+        effect = self.effects.add(kind, statement.timer.name, arguments, path, loop)
+        self.timings.append(replace(effect, fields=tuple(map(values.flatten, arguments))))
 
     # --- assignments -------------------------------------------------------------------------
 

@@ -25,6 +25,8 @@ from msgspec.structs import replace
 from accordant.check import checked
 from accordant.diagnostics import SpecError
 from accordant.lower.axioms import sort_axioms
+from accordant.lower.clock_terms import firing
+from accordant.lower.clocks import with_clocks
 from accordant.lower.defaults import initial_value
 from accordant.lower.descriptions import eliminated
 from accordant.lower.events import bind_fields
@@ -146,6 +148,7 @@ def lower(protocol: checked.Protocol) -> Model:
         byzantine=tuple(lower_faults(byzantine) for byzantine in protocol.byzantine),
         timers=tuple(timer for role in protocol.roles for timer in _timers(storage, role)),
     )
+    model = with_clocks(storage, protocol, model)
     model = eliminated(storage.shapes, with_histories(storage, model))
     symbols = tuple(dict.fromkeys((*storage.symbols, *model.symbols)))
     model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=symbols)
@@ -315,6 +318,7 @@ def _trigger(scope: HandlerScope, event: checked.Event) -> Trigger:
             return system.Requested(request.name, fields)
         case checked.TimeoutEvent(timer=timer, patterns=patterns):
             fields, _ = bind_fields(scope, timer.fields, patterns, source="timer")
+            scope.timings.append(firing(timer.name, (field.variables for field in fields)))
             return system.TimedOut(timer.name, fields)
         case checked.StartEvent():
             return system.Started()
@@ -350,7 +354,8 @@ def _crash_action(
         if role.stops or _handles(role, checked.RecoverEvent):
             scope.now[phase] = Scalar(Element("Down", present.term.sort))
     updates = tuple(scope.updates())
-    if not updates and not _crashes_in_a_scenario(protocol, role):
+    loses_deadlines = protocol.clocks is not None and role.timers
+    if not (updates or loses_deadlines or _crashes_in_a_scenario(protocol, role)):
         return None
     return Action(
         name=f"{role.type.name}.crash",

@@ -158,6 +158,7 @@ class Storage:
     recalled: dict[Symbol, checked.Recalled] = dataclasses.field(
         default_factory=dict, compare=False
     )
+    clocks: checked.Clocks | None = None
 
     def declaration(self, name: str) -> DeclaredSort:
         """Return the declaration of a sort."""
@@ -231,6 +232,7 @@ def build_storage(protocol: checked.Protocol, recorded: frozenset[tuple[str, str
         outputs=outputs,
         faulty=tuple(faulty_symbol(byzantine.role.name) for byzantine in protocol.byzantine),
         shapes=shapes,
+        clocks=protocol.clocks,
     )
 
 

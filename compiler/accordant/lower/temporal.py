@@ -68,12 +68,14 @@ def _extended(model: Model, initial: Update, updates: Mapping[str, Update | None
     return replace(model, symbols=symbols, initial=(*model.initial, initial), actions=actions)
 
 
-def _names(action: Action) -> Names:
-    """Return a supply of names that the action does not use."""
-    terms: list[Term] = [*action.parameters, action.guard]
-    terms += (content.formula for content in action.contents)
-    terms += (term for update in action.updates for term in (*update.formals, update.value))
-    for effect in action.effects:
+def unused_names(*actions: Action) -> Names:
+    """Return a supply of names that the actions do not use."""
+    terms: list[Term] = []
+    for action in actions:
+        terms += (*action.parameters, action.guard)
+        terms += (content.formula for content in action.contents)
+        terms += (term for update in action.updates for term in (*update.formals, update.value))
+    for effect in (effect for action in actions for effect in action.effects):
         terms += (*effect.rounds, effect.condition)
         for field in effect.fields:
             terms += (*field.variables, field.formula) if isinstance(field, Elements) else field
@@ -98,7 +100,7 @@ def _after(formula: Term, action: Action, names: Names) -> Term:
 def _step(storage: Storage, held: Symbol, formula: Term, action: Action) -> Update | None:
     """Return the update that evaluates a property with `old` for one step."""
     value = transform(
-        _after(formula, action, _names(action)),
+        _after(formula, action, unused_names(action)),
         lambda atom: Apply(storage.earlier.get(atom.symbol, atom.symbol), atom.arguments),
     )
     if value == TRUE or action.raises:
@@ -110,7 +112,7 @@ def _step(storage: Storage, held: Symbol, formula: Term, action: Action) -> Upda
 def _recall(
     storage: Storage, symbol: Symbol, node: checked.Recalled, action: Action
 ) -> Update | None:
-    scope = Scope(storage, _names(action))
+    scope = Scope(storage, unused_names(action))
     formals, valid, events = list[Var](), list[Term](), list[checked.Sent]()
 
     def general(part: checked.Expression | None) -> checked.Expression | None:

@@ -1,19 +1,43 @@
-"""Clocks with bounded drift."""
+"""Clocks with bounded drift. `lower.clocks` explains the encoding and why it is sound."""
 
 from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
-from accordant.model.term import Sort, Symbol, Var
+from accordant.model.term import (
+    ZERO,
+    Apply,
+    Arithmetic,
+    Number,
+    Sort,
+    Symbol,
+    Term,
+    Var,
+    arithmetic,
+    at_most,
+    forall,
+)
+
+if TYPE_CHECKING:
+    from accordant.model.system import TimerLayout
+
+NANOSECONDS: Final = 10**6
+"""Nanoseconds per millisecond."""
+
+REAL_TIME: Final = Sort("real time")
+"""An enum with one element, which stands in for the node of a tick. The name is no identifier."""
 
 
 class Ticked(Struct, frozen=True):
     """The trigger of the step in which `amount` nanoseconds of real time pass.
 
     `fast` has a parameter for each role with a clock: the set of its nodes whose clocks run fast
-    (a Boolean for a single node). The other clocks run slow.
+    (a Boolean for a single node). The other clocks run slow. Without drift it is empty.
     """
 
     amount: Var
@@ -24,7 +48,9 @@ class ClockLayout(Placed, frozen=True):
     """The clocks of a protocol, whose rates differ from real time by at most the fraction `drift`.
 
     `clocks` has an exact clock for each role whose clock matters, a function from its nodes to
-    integers with `units` to a millisecond. `deadlines` are the symbols of the timers' deadlines.
+    integers with `units` to a millisecond. `starts` has the rigid initial value of each.
+    `deadlines` has a relation for each of `Model.timers`, in that order: it holds of a node, the
+    timer's fields and the earliest `now` at which the timer can fire, while the timer is armed.
     """
 
     drift: tuple[int, int]
@@ -32,3 +58,46 @@ class ClockLayout(Placed, frozen=True):
     clocks: tuple[Symbol, ...]
     deadlines: tuple[Symbol, ...] = ()
     span: Span | None = None
+    starts: tuple[Symbol, ...] = ()
+
+    @property
+    def rates(self) -> tuple[int, int]:
+        """The units that a slow clock and a fast clock gain per nanosecond of real time."""
+        part, whole = self.drift
+        return whole - part, whole + part
+
+    def clock_of(self, role: Sort) -> Symbol | None:
+        """Return the exact clock of a role, if it has one."""
+        return next((clock for clock in self.clocks if clock.arguments == (role,)), None)
+
+    def deadline_of(self, timer: TimerLayout) -> Symbol:
+        """Return the relation with the deadlines of a timer."""
+        wanted = (timer.role.name, timer.name)
+        return next(d for d in self.deadlines if (d.holder, d.declared) == wanted)
+
+    def reading(self, node: Term) -> Term:
+        """Return `node.now`; the node's role must have a clock."""
+        clock = self.clock_of(node.sort)
+        assert clock is not None
+        return arithmetic("//", Apply(clock, (node,)), Number(self.units))
+
+    def invariants(self) -> Iterator[tuple[str, Term]]:
+        """Yield named formulas that hold in every reachable state of every protocol.
+
+        A clock starts at zero or above, and the only action that changes it adds a positive amount.
+        """
+        for clock in self.clocks:
+            node = Var("n", clock.arguments[0])
+            yield f"{clock}: not negative", forall((node,), at_most(ZERO, Apply(clock, (node,))))
+
+
+def is_clock(term: Term) -> bool:
+    """Whether a term is the exact clock of a node."""
+    return type(term) is Apply and term.symbol.kind == "clock"
+
+
+def rounded(term: Term) -> Apply | None:
+    """Return the exact clock of `n` if the term is `n.now`."""
+    if type(term) is Arithmetic and term.operator == "//" and type(term.left) is Apply:
+        return term.left if is_clock(term.left) else None
+    return None

@@ -79,12 +79,12 @@ class Axiom(Placed, frozen=True):
 
     `origin` is `order`, `single`, `option` (a constant option has one content at most),
     `assumption` (what a spec assumes of constants), `parameter` (of a parameter that is used as an
-    integer) or `fact`. A fact is an axiom only once it is proved.
+    integer), `clock` or `fact`. A fact is an axiom only once it is proved.
     """
 
     name: str
     formula: Term
-    origin: Literal["order", "single", "option", "assumption", "parameter", "fact"]
+    origin: Literal["order", "single", "option", "assumption", "parameter", "fact", "clock"]
     span: Span | None = None
 
 
@@ -356,8 +356,8 @@ class Action(Placed, frozen=True):
 
     @property
     def skips(self) -> bool:
-        """Whether it is the step in which no handler takes a start or recovery."""
-        return self.handler in ("skip_start", "skip_recover")
+        """Whether it is the step in which a node consumes an event that no handler accepts."""
+        return self.handler.startswith("skip_")
 
 
 class Property(Placed, frozen=True):

@@ -36,7 +36,7 @@ SymbolKind: TypeAlias = Literal[
     "less", "zero", "owner", "the", "member", "met", "parameter",  # the fields of a `DeclaredSort`
     "variable", "phase", "sent", "requested", "output", "counted", "repeated", "before", "other",
     "step",  # whether a property with `old` has held for all steps so far
-    "pending", "clock", "deadline",  # see `model.links` and `model.clocks`
+    "pending", "clock", "start", "deadline",  # see `model.links` and `model.clocks`
     "base",  # the set that a quorum is a quorum of
     "constructor", "observer",  # the prover's symbols for an `Operation` or a `Join`
 ]  # fmt: skip
