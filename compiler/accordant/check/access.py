@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from accordant.check import checked, lists
+from accordant.check import checked, clocks, lists
 from accordant.check.counts import SIZE_WORDS
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
@@ -30,7 +30,7 @@ def read(
 ) -> checked.Expression:
     """Return a read of `variable`, if this place may read it."""
     label = (Label(variable.span, "declared here"),)
-    if place.mode is Mode.INITIAL:
+    if place.mode is Mode.INITIAL and not (variable.role is None and variable.kind == "const"):
         return bad_initial_value(place, span, variable.span)
     if place.mode is Mode.CODE and variable.kind == "ghost":
         return place.error(
@@ -154,9 +154,14 @@ def variable_of(
         return bad_initial_value(place, node.span, None)
     own = place.symbols.variables.get(role.name, {})
     variable = own.get(node.field.text)
+    if variable is None and node.field.text == "now":
+        return clocks.now(place, subject, node.field, node.span)
     if variable is None:
-        place.symbols.declarations.uses.unknown(node.field, own)
-        help_ = suggest(node.field.text, own)
+        clock = ["now"] if clocks.are_declared(place) else []
+        place.symbols.declarations.uses.unknown(node.field, [*own, *clock])
+        help_ = suggest(node.field.text, own) or clocks.advice(
+            place, node.field.text, f"{node.subject.span.text}."
+        )
         if help_ is None and own:
             help_ = f"{role} has {listing(own)}"
         return place.error(

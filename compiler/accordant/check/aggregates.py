@@ -12,11 +12,13 @@ from msgspec.structs import replace
 
 from accordant.check import (
     checked,
+    clocks,
     counts,
     extremes,
     formulas,
     generators,
     integers,
+    links,
     lists,
     temporal,
 )
@@ -58,6 +60,12 @@ def call(
     match node.function.text, node.arguments:
         case "total", (tree.NameExpression(name=role),):
             return integers.total(place, role, node)
+        case "size" | "len", (tree.SentExpression(kind="pending") as event,):
+            return links.count(place, event, node.span)
+        case "repeated", (tree.SentExpression(kind="pending") as event,):
+            return links.repeated(place, event, node.span)
+        case "deadline", _:
+            return clocks.deadline(place, node)
         case "size" | "len", (argument,):
             return counts.size(place, argument, node)
         case "abs", (argument,):
@@ -156,6 +164,8 @@ def aggregate(
             else suggest(name, AGGREGATES) or "only `sum`, `min`, `max`, `any` and `all` do",
         )
     inner = place.asking(False)
+    if any(isinstance(binder, tree.PendingBinder) for binder in generator.binders):
+        return links.summed(inner, generator, node.span)
     with place.scope.nested():
         bound = generators.ranges(inner, generator.binders)
         where = None if generator.condition is None else inner.matching(generator.condition)

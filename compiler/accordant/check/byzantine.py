@@ -17,6 +17,7 @@ from accordant.check.types import RoleType
 from accordant.diagnostics import Code, Label
 from accordant.syntax import tree
 
+_OF_A_NODE = checked.Read | checked.InState | checked.Now | checked.Deadline
 _Arguments = Mapping[int, checked.Expression]  # of definitions, by the parameter's number
 
 
@@ -54,7 +55,7 @@ def check_speaks_of_correct_nodes(symbols: Symbols, body: checked.Expression) ->
             if not isinstance(node.subject, checked.Output):
                 continue
             roles, subject = node.subject.roles, node.sender
-        elif isinstance(node, checked.Read | checked.InState) and node.node is not None:
+        elif isinstance(node, _OF_A_NODE) and node.node is not None:
             subject = node.node
             roles = (subject.type,) if isinstance(subject.type, RoleType) else ()
         else:

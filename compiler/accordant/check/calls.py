@@ -13,7 +13,7 @@ from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.suggestions import suggest
 from accordant.check.surroundings import Surroundings
-from accordant.check.types import OrderedType, RoleType, Type
+from accordant.check.types import MapType, OrderedType, RoleType, TupleType, Type
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
 from accordant.syntax.words import FOREIGN_WORDS
@@ -85,6 +85,26 @@ def call(place: Surroundings, node: tree.CallExpression) -> checked.Expression |
         return extremes.in_formula(place, value, node.span)
     found = checked.Call(function.body.type, function, arguments, value, node.span)
     return failure(node.span) if _too_large(place, found, node.span) else found
+
+
+def shared(
+    place: Surroundings, node: tree.CallExpression, declaration: tree.VariableDeclaration
+) -> checked.Expression:
+    """Return the call of a constant function, as a lookup in the map that it is."""
+    variable = place.symbols.constants[declaration.name.text]
+    map_ = variable.type
+    if not isinstance(map_, MapType) or broken(map_):
+        return _failed(place, node)
+    names = [parameter.name.text for parameter in declaration.parameters]
+    types = map_.key.parts if len(names) > 1 and isinstance(map_.key, TupleType) else (map_.key,)
+    parameters = tuple(zip(names, types, strict=True))
+    arguments = place.asking(False).arguments(
+        variable.name, parameters, node.arguments, node.span, declaration.name.span
+    )
+    key = arguments[0]
+    if len(arguments) > 1:
+        key = checked.TupleValue(TupleType(types), arguments, node.span)
+    return checked.Lookup(map_.value, checked.Read(None, variable, node.span), key, node.span)
 
 
 def perform(place: Surroundings, node: tree.Perform) -> checked.Statement | None:

@@ -629,7 +629,7 @@ class Now(Placed, frozen=True):
 
 
 class Deadline(Placed, frozen=True):
-    """`deadline(n.timer(a))`: the earliest `n.now` at which it fires, none if idle; formulas only."""
+    """`deadline(n.timer(a))`: the earliest `n.now` at which it fires, or none; formulas only."""
 
     node: Expression
     timer: Timer

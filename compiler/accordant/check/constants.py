@@ -43,6 +43,8 @@ def _refused(node: checked.Expression) -> str | None:
             return _not_enumerable(one.binding for one in ranges if one.domain is None)
         case checked.Sent() | checked.InState() | checked.InPhase():
             return "this changes while the protocol runs"
+        case checked.Now() | checked.Deadline() | checked.Operation():
+            return "this changes while the protocol runs"
         case checked.IsFaulty() | checked.Comprehension() | checked.Includes():
             return "a node's code can't evaluate this"
         case _:
@@ -67,6 +69,6 @@ def _report(symbols: Symbols, reason: str, span: Span) -> None:
         Code.BAD_THRESHOLD,
         f"invalid assumption about constants: {reason}",
         span,
-        "a top-level `assume` can refer only to the `const` variables of nodes; put an assumption "
-        "about a step in its handler",
+        "a top-level `assume` can refer only to shared constants and the `const` variables of "
+        "nodes; put an assumption about a step in its handler",
     )

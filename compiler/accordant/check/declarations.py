@@ -164,6 +164,8 @@ def kind_of(declaration: Declared) -> str:
             return "a definition"
         case tree.FunctionDeclaration(kind=kind):
             return "a constant" if kind == "const" else "a function"
+        case tree.VariableDeclaration(kind="const"):
+            return "a function" if declaration.parameters else "a shared constant"
         case tree.VariableDeclaration():
             return "a ghost variable"
         case tree.RoleDeclaration():
@@ -223,6 +225,8 @@ def gather(protocol: tree.Protocol, diagnostics: Diagnostics) -> Declarations:
                     found.members.setdefault(member, []).append(declaration)
             case tree.RecordDeclaration(fields=fields) | tree.SignatureDeclaration(fields=fields):
                 distinct((f.name for f in fields), "field", diagnostics)
+            case tree.VariableDeclaration(parameters=parameters):
+                distinct((p.name for p in parameters), "parameter", diagnostics)
             case tree.RoleDeclaration():
                 _gather_role(declaration, diagnostics)
             case _:
@@ -231,8 +235,8 @@ def gather(protocol: tree.Protocol, diagnostics: Diagnostics) -> Declarations:
     for role in found.roles():
         for variable in role.variables:
             ghost = found.names.get(variable.name.text)
-            if isinstance(ghost, tree.VariableDeclaration):
-                duplicate(variable.name, ghost.name, "a ghost variable", diagnostics)
+            if isinstance(ghost, tree.VariableDeclaration) and not ghost.parameters:
+                duplicate(variable.name, ghost.name, kind_of(ghost), diagnostics)
         variables = {variable.name.text: variable.name for variable in role.variables}
         for name in (routine.name for routine in routines_of(role)):
             _refuse_reserved(name, _ALWAYS_RESERVED, diagnostics)

@@ -17,9 +17,11 @@ from accordant.check import (
     aggregates,
     calls,
     checked,
+    clocks,
     counts,
     formulas,
     generators,
+    links,
     lists,
     maps,
     numerals,
@@ -50,6 +52,7 @@ from accordant.check.types import (
 from accordant.diagnostics import Code, Label
 from accordant.syntax import tree
 
+_VALUES: Final = ("a parameter", "a constant", "a shared constant")
 _EMPTY: Final[dict[type, str]] = {
     ListType: "write `[]`",
     SetType: "write `{}`",
@@ -112,6 +115,8 @@ class Expressions(Surroundings):
                 return self._call(node, hint)
             case tree.AskExpression():
                 return self._ask(node)
+            case tree.BinaryExpression(operator="before") if links.is_ordering(node):
+                return links.ahead(self, node)
             case tree.UnaryExpression() | tree.BinaryExpression():
                 return operators.operation(self, node, hint)
             case tree.IsExpression():
@@ -149,6 +154,8 @@ class Expressions(Surroundings):
                 return formulas.quantifier(self, node)
             case tree.Comprehension():
                 return generators.comprehension(self, node)
+            case tree.SentExpression(kind="pending"):
+                return links.pending(self, node)
             case tree.SentExpression():
                 return formulas.sent(self, node)
             case tree.SurvivesExpression():
@@ -287,6 +294,12 @@ class Expressions(Surroundings):
                 return calls.constant(self, node, declaration, hint)
             case tree.ParameterDeclaration():
                 return checked.IntName("parameter", name, None, node.span)
+            case tree.VariableDeclaration(parameters=(_, *_)):
+                message = f"`{name}` is a function, not a value"
+                return self.error(Code.UNKNOWN_NAME, message, node.span, f"call it: `{name}(…)`")
+            case None if name == "now" and clocks.is_meant(self):
+                own = None if self.role is None else checked.SelfNode(self.role, node.span)
+                return clocks.now(self, own, node.name, node.span)
             case None:
                 return self._unknown(node)
             case _:
@@ -358,13 +371,14 @@ class Expressions(Surroundings):
         known = [*self.scope.names(), *self.symbols.declarations.members, "zero", "true", "false"]
         if self.role is not None:
             known += ["self", *self.symbols.variables.get(self.role.name, {})]
+            known += ["now"] if clocks.are_declared(self) else []
         if self.mode is Mode.FORMULA:
             known += self.symbols.ghosts
         declared = self.symbols.declarations.names.items()
-        known += [n for n, d in declared if kind_of(d) in ("a parameter", "a constant")]
+        known += [n for n, d in declared if kind_of(d) in _VALUES]
         known += [r.name.text for r in self.symbols.declarations.roles() if r.single]
         self.symbols.declarations.uses.unknown(node.name, [*known, *self._functions()])
-        advice = suggest(name, known) or help_
+        advice = suggest(name, known) or help_ or clocks.advice(self, name) or links.advice(name)
         if advice is None and self.mode is Mode.FORMULA and len(name) == 1:
             advice = f"to quantify over it, write `forall {name}: TYPE: …`"
         return self.error(Code.UNKNOWN_NAME, f"`{name}` is not defined here", node.span, advice)
@@ -454,6 +468,16 @@ class Expressions(Surroundings):
                 return checked.RecordValue(type_, parts, node.span)
             case tree.DefinitionDeclaration():
                 return formulas.call(self, node, declaration)
+            case tree.VariableDeclaration(kind="const") if declaration.parameters:
+                return calls.shared(self, node, declaration)
+            case tree.QuorumDeclaration():
+                return self.error(
+                    Code.UNKNOWN_NAME,
+                    f"`{name}` is a quorum, not a function",
+                    node.span,
+                    f"write `votes includes {name}`, or `votes includes {name} of members` to "
+                    "count only within a set",
+                )
             case tree.SignatureDeclaration(kind="ask"):
                 return self.error(
                     Code.UNKNOWN_NAME,
@@ -486,7 +510,10 @@ class Expressions(Surroundings):
                     node.function.span,
                     "write `size(s)`"
                     if name in counts.SIZE_WORDS
-                    else spellings.FUNCTIONS.get(name) or suggest(name, known),
+                    else spellings.FUNCTIONS.get(name)
+                    or suggest(name, known)
+                    or clocks.advice(self, name)
+                    or links.advice(name),
                 )
 
     def _functions(self) -> list[str]:
@@ -496,7 +523,9 @@ class Expressions(Surroundings):
         own = role.functions if isinstance(role, tree.RoleDeclaration) else ()
         kinds = (tree.RecordDeclaration, tree.DefinitionDeclaration, tree.FunctionDeclaration)
         cases = [c for d in names.values() if isinstance(d, tree.UnionDeclaration) for c in d.cases]
-        return [d.name.text for d in (*names.values(), *own, *cases) if isinstance(d, kinds)]
+        found = [d.name.text for d in (*names.values(), *own, *cases) if isinstance(d, kinds)]
+        found += [name for name in self.symbols.constants if name not in self.symbols.ghosts]
+        return [*found, "deadline"] if clocks.are_declared(self) else found
 
     def _ask(self, node: tree.AskExpression) -> checked.Expression:
         if self.mode is Mode.FORMULA:

@@ -4,9 +4,9 @@ Both are range restriction: only finitely many values of a bound variable can ma
 from zero, or decide a quantifier. The prover's lemmas about sums are valid only then, and only then
 can an evaluator compute the result from the values that occur in a state.
 
-Histories, sets and options have finitely many rows, and finitely many entries of a map differ from
-its initial value. The exception is a ghost that is assigned an infinite comprehension, which
-therefore can't become part of another value.
+Histories, links, sets and options have finitely many rows, and finitely many entries of a map
+differ from its initial value. The exception is a ghost that is assigned an infinite comprehension,
+which therefore can't become part of another value.
 """
 
 from __future__ import annotations
@@ -52,6 +52,7 @@ _NONE: _Names = frozenset()
 _FINITE: Final = (RoleType, EnumType, BoolType, RecordType, TupleType, OptionType, UnionType)
 _BUILDERS: Final = (
     checked.Sum,
+    checked.PendingSum,
     checked.SetOf,
     checked.ListOf,
     checked.MapOf,
@@ -64,15 +65,16 @@ def uses_integers(protocol: checked.Protocol) -> bool:
     p = protocol
     declared = (p.records, p.messages, p.requests, p.outputs, p.questions, p.ghosts, p.roles)
     claimed = (p.definitions, p.properties, p.assumptions, p.scenarios)
-    nodes = checked.walk((p.unions, declared, claimed))
-    return any(type(node) is IntType or type(node) is ListType for node in nodes)
+    nodes = checked.walk((p.unions, p.constants, p.objects, declared, claimed))
+    return p.clocks is not None or any(type(node) in (IntType, ListType) for node in nodes)
 
 
 def check_finiteness(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
     """Report unbounded sums and unguarded quantifiers."""
-    handlers = [handler for role in protocol.roles for handler in role.handlers]
+    roles = (*protocol.roles, *protocol.objects)
+    handlers = [handler for role in roles for handler in role.handlers]
     statements = [s for handler in handlers for s in walk.all_statements(handler.body)]
-    for variable in (*protocol.ghosts, *(v for role in protocol.roles for v in role.variables)):
+    for variable in (*protocol.ghosts, *(v for role in roles for v in role.variables)):
         _check_initial(variable, diagnostics)
     analysis = _Analysis(diagnostics)
     ghosts = [s for s in statements if isinstance(s, checked.Assign) and s.ghost]
@@ -372,6 +374,10 @@ class _Analysis:
                 return self._nonzero(inner, free)
             case checked.Sum() | checked.SetOf():
                 return _outside(free, _own(node.ranges), self._unbounded(node, free))
+            case checked.PendingSum():
+                return self._atom(node.event, free)
+            case checked.Deadline():  # finitely many timers are armed
+                return free.difference(*map(self._named, node.arguments))
             case checked.Lookup() if self._begins_empty(node, free):
                 while isinstance(node, checked.Lookup):
                     free, node = free - self._named(node.key), node.map
@@ -430,8 +436,12 @@ class _Analysis:
                 return free - self._named(node.left)
             case checked.Member():
                 return self._in(node.element, node.set, free)
-            case checked.Sent():
+            case checked.Sent() | checked.Operation():
                 return free.difference(*map(self._named, walk.parts(node)))
+            case checked.Pending():
+                return self._atom(node.event, free)
+            case checked.Ahead():
+                return self._atom(node.first, self._atom(node.second, free))
             case checked.IsSome(subject=subject):
                 return self._nonzero(subject, free)
             case _:
@@ -553,7 +563,7 @@ class _Analysis:
             return node.binding.number not in free
         if isinstance(node, checked.Call):
             return self._has_few_values(node.value, free)
-        if isinstance(node, checked.Read):
+        if isinstance(node, checked.Read | checked.Deadline):
             return True
         if isinstance(node, checked.Lookup | checked.Element):
             return self._has_few_values(walk.parts(node)[0], free)
@@ -623,7 +633,7 @@ def _bound_in(node: checked.Expression) -> _Names:
                 ranges = (part.each,)
             case checked.QuantifiedIn():
                 ranges = (part,)
-            case checked.Quantified() | checked.Comprehension():
+            case checked.Quantified() | checked.Comprehension() | checked.PendingSum():
                 found += part.bindings
             case _:
                 pass

@@ -1,23 +1,22 @@
-"""What only formulas say: quantifiers, comprehensions, the history of messages, definitions."""
+"""What only formulas say: quantifiers, comprehensions, definitions."""
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Literal, cast
 
-from accordant.check import checked, keywords, lists
-from accordant.check.failure import ERROR, agree, broken
+from accordant.check import checked, lists
+from accordant.check.events import copies
+from accordant.check.events import sent as sent
+from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
-from accordant.check.operators import failure_of_type
-from accordant.check.suggestions import listing
-from accordant.check.surroundings import Surroundings
+from accordant.check.operators import base_of, failure_of_type
+from accordant.check.surroundings import Surroundings, all_of
 from accordant.check.types import (
     BOOL,
     INT,
     ListType,
     MapType,
     QuorumType,
-    RoleType,
     SetType,
     TupleType,
     Type,
@@ -27,6 +26,7 @@ from accordant.diagnostics import Code, Label
 from accordant.syntax import tree
 
 _Kind = Literal["forall", "exists"]
+_Level = tuple[tuple[checked.Binding, ...], checked.Expression | None]
 
 
 def quantifier(place: Surroundings, node: tree.Quantifier) -> checked.Expression:
@@ -39,35 +39,74 @@ def quantifier(place: Surroundings, node: tree.Quantifier) -> checked.Expression
                     Code.QUANTIFIER_IN_CODE,
                     f"code can't quantify over all values of {_written(binder.type)}",
                     binder.span,
-                    _what_code_can_ask(place, kind, binder.type),
+                    _what_code_can_ask(place, kind, binder.type)
+                    if binder.base is None
+                    else f"write `votes includes {binder.type.span.text} of "
+                    f"{binder.base.span.text}`",
                 )
                 return failure_of_type(node.span)
-    domains: list[checked.Expression | None] = []
-    bindings: list[tuple[checked.Binding, ...]] = []
-    parts: dict[int, checked.TuplePattern | None] = {}
+    # Each level is a range, or variables of whole types with a condition that restricts them.
+    levels: list[checked.Range | _Level] = []
     with place.scope.nested():
         for binder in node.binders:
             match binder:
+                case tree.SetBinder():
+                    levels.append(bind_each(place, binder))
+                case tree.PendingBinder():
+                    levels.append(_pending(place, binder))
+                case tree.Binder(base=base) if base is not None:
+                    levels += _quorums(place, binder, base)
                 case tree.Binder():
                     bound = _bind(place, binder, quorum=True)
-                    if domains and domains[-1] is None:
-                        bindings[-1] += bound
+                    if levels and isinstance(last := levels[-1], tuple) and last[1] is None:
+                        levels[-1] = (last[0] + bound, None)
                     else:
-                        domains.append(None)
-                        bindings.append(bound)
-                case tree.SetBinder():
-                    each = bind_each(place, binder)
-                    domains.append(each.domain)
-                    bindings.append((each.binding,))
-                    parts[each.binding.number] = each.parts
+                        levels.append((bound, None))
         body = place.asking(False).check(node.body, BOOL)
-    for domain_, names in zip(reversed(domains), reversed(bindings), strict=True):
-        if domain_ is None:
-            body = checked.Quantified(kind, names, body, node.span)
-        else:
-            (name,) = names
-            body = checked.QuantifiedIn(kind, name, parts[name.number], domain_, body, node.span)
+    for level in reversed(levels):
+        if isinstance(level, checked.Range):
+            assert level.domain is not None
+            each, parts = level.binding, level.parts
+            body = checked.QuantifiedIn(kind, each, parts, level.domain, body, node.span)
+            continue
+        names, guard = level
+        if guard is not None:
+            body = checked.Logical("and" if kind == "exists" else "implies", guard, body, node.span)
+        body = checked.Quantified(kind, names, body, node.span) if names else body
     return body
+
+
+def _quorums(place: Surroundings, binder: tree.Binder, written: tree.Expression) -> list[_Level]:
+    """Bind `p, q: Majority of s`."""
+    type_: Type = ERROR
+    base = failure(written.span)
+    if not isinstance(binder.type, tree.NamedType):
+        refuse_base(place, binder, BOOL)
+    elif (quorum := place.symbols.types.quorum(binder.type.name)) is not None:
+        base = base_of(place, written, quorum)
+        type_ = QuorumType(quorum.name, quorum.of, quorum.span, relative=True)
+    bound = [place.scope.bind(name, type_, place.diagnostics) for name in binder.names]
+    return [((q,), checked.QuorumOf(checked.Local(q, q.span), base, binder.span)) for q in bound]
+
+
+def refuse_base(place: Surroundings, binder: tree.Binder, type_: Type) -> None:
+    """Report `x: T of s` anywhere but for a quorum in a quantifier."""
+    if binder.base is not None and not broken(type_):
+        place.error(
+            Code.UNKNOWN_QUORUM,
+            "`of` follows the name of a quorum, in `forall`, `exists` or `includes`",
+            binder.span,
+            f"for the elements of a set, write `{binder.names[0].text} in {binder.base.span.text}`",
+        )
+
+
+def _pending(place: Surroundings, binder: tree.PendingBinder) -> _Level:
+    """Bind `for pending M(x)` in `any` or `all`."""
+    found = copies(place, binder.event)
+    if found is None:
+        return (), None
+    bindings, event, conditions = found
+    return bindings, all_of((checked.Pending(event, binder.span), *conditions))
 
 
 def enumerated(place: Surroundings, binder: tree.SetBinder) -> checked.Range | None:
@@ -140,6 +179,7 @@ def _written(type_: tree.TypeExpression) -> str:
 def _bind(place: Surroundings, binder: tree.Binder, *, quorum: bool) -> tuple[checked.Binding, ...]:
     what = "a quantified variable" if quorum else "an element of a set"
     type_ = place.symbols.types.value(binder.type, what, quorum=quorum)
+    refuse_base(place, binder, type_)
     return tuple(place.scope.bind(name, type_, place.diagnostics) for name in binder.names)
 
 
@@ -152,116 +192,6 @@ def comprehension(place: Surroundings, node: tree.Comprehension) -> checked.Expr
     types = tuple(binding.type for binding in bindings)
     element = types[0] if len(types) == 1 else TupleType(types)
     return checked.Comprehension(SetType(element), bindings, condition, node.span)
-
-
-def sent(place: Surroundings, node: tree.SentExpression) -> checked.Expression:
-    """Return `sent M(…)`, `requested R(…)` or `output O(…)`."""
-    if place.mode is not Mode.FORMULA:
-        return place.error(
-            Code.FORMULA_IN_CODE,
-            f"code can't see what was {'sent' if node.kind == 'sent' else node.kind} elsewhere",
-            node.span,
-            "only properties and ghosts can read the history; keep what a node needs in a variable",
-        )
-    subject: checked.Message | checked.Request | checked.Output | None
-    match node.kind:
-        case "sent":
-            subject = place.symbols.message(node.message)
-        case "requested":
-            subject = place.symbols.request(node.message)
-        case _:
-            subject = place.symbols.output(node.message)
-    if subject is None:
-        for argument in (*node.arguments, node.sender, node.receiver):
-            if argument is not None:
-                place.infer(argument, ERROR)
-        return failure_of_type(node.span)
-    wildcards: list[checked.Binding] = []
-    arguments = _arguments(replace(place, wildcards=wildcards), node, subject)
-    sender = None if node.sender is None else _node(place, node.sender)
-    receiver = None if node.receiver is None else _node(place, node.receiver)
-    if isinstance(subject, checked.Message):
-        _require_channel(place, node, subject, sender, receiver)
-    else:
-        _require_role(place, node, subject, sender)
-    found = checked.Sent(subject, arguments, sender, receiver, node.span)
-    return checked.Quantified("exists", tuple(wildcards), found, node.span) if wildcards else found
-
-
-def _arguments(
-    place: Surroundings,
-    node: tree.SentExpression,
-    subject: checked.Message | checked.Request | checked.Output,
-) -> tuple[checked.Expression | None, ...]:
-    fields = tuple((f.name, f.type) for f in subject.fields)
-    arguments = keywords.in_order(place, subject.name, fields, node.arguments, node.span)
-    if arguments is None or len(arguments) != len(fields):
-        if arguments is not None:
-            place.wrong_count(subject.name, fields, len(arguments), node.span, subject.span)
-        return tuple(None for _ in subject.fields)
-    return tuple(
-        None
-        if argument is None
-        or (isinstance(argument, tree.NameExpression) and argument.name.text == "_")
-        else place.check(argument, field.type)
-        for argument, field in zip(arguments, subject.fields, strict=True)
-    )
-
-
-def _node(place: Surroundings, node: tree.Expression) -> checked.Expression:
-    value = place.infer(node)
-    if isinstance(value.type, RoleType) or broken(value.type):
-        return value
-    return place.error(
-        Code.TYPE_MISMATCH,
-        f"this should be a node, but it is of type {value.type}",
-        node.span,
-    )
-
-
-def _require_channel(
-    place: Surroundings,
-    node: tree.SentExpression,
-    message: checked.Message,
-    sender: checked.Expression | None,
-    receiver: checked.Expression | None,
-) -> None:
-    """Report it if no statement sends the message between these roles."""
-    if not place.symbols.channels_known:
-        return
-    for channel in message.channels:
-        if (sender is None or agree(sender.type, channel.sender)) and (
-            receiver is None or agree(receiver.type, channel.receiver)
-        ):
-            return
-    who = "nothing" if sender is None or broken(sender.type) else f"no {sender.type}"
-    whom = "" if receiver is None else f" to {receiver.type}"
-    ways = listing(f"{c.sender} to {c.receiver}" for c in message.channels)
-    place.error(
-        Code.NO_SENDER,
-        f"{who} sends `{message.name}`{whom}, so this is never true",
-        node.span,
-        f"it travels from {ways}" if ways else None,
-        (Label(message.span, "declared here"),),
-    )
-
-
-def _require_role(
-    place: Surroundings,
-    node: tree.SentExpression,
-    subject: checked.Request | checked.Output,
-    at: checked.Expression | None,
-) -> None:
-    verb = "handles request" if isinstance(subject, checked.Request) else "makes output"
-    if any(at is None or agree(at.type, role) for role in subject.roles):
-        return
-    who = "no role" if at is None or broken(at.type) else f"no {at.type}"
-    place.error(
-        Code.NO_SENDER,
-        f"{who} {verb} `{subject.name}`, so this is never true",
-        node.span,
-        labels=(Label(subject.span, "declared here"),),
-    )
 
 
 def call(

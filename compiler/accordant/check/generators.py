@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from accordant.check import checked, formulas, walk
 from accordant.check.failure import ERROR, broken, failure
+from accordant.check.mentions import mentions
 from accordant.check.mode import Mode
 from accordant.check.surroundings import Surroundings
 from accordant.check.types import (
@@ -25,16 +26,25 @@ from accordant.syntax import tree
 _Generated = tuple[tuple[checked.Range, ...], checked.Expression | None, checked.Expression]
 
 
-def ranges(
-    place: Surroundings, binders: Sequence[tree.Binder | tree.SetBinder]
-) -> tuple[checked.Range, ...]:
+def ranges(place: Surroundings, binders: Sequence[tree.AnyBinder]) -> tuple[checked.Range, ...]:
     """Bind the names of a generator in the present scope."""
     found: list[checked.Range] = []
     for binder in binders:
         if isinstance(binder, tree.SetBinder):
             found.append(formulas.bind_each(place, binder))
             continue
+        if isinstance(binder, tree.PendingBinder):
+            place.error(
+                Code.BAD_LINKS,
+                "only `sum`, `any` and `all` can range over pending messages",
+                binder.span,
+                "for the set of their values, write `{x: T where pending M(x)}`",
+            )
+            place.scope.forgiven.update(mentions(binder))
+            found.append(checked.Range(place.scope.anonymous("_", ERROR, binder.span), None, None))
+            continue
         type_ = place.symbols.types.value(binder.type, "a bound variable")
+        formulas.refuse_base(place, binder, type_)
         enumerable = isinstance(type_, RoleType | EnumType | BoolType) or broken(type_)
         if place.mode is not Mode.FORMULA and not enumerable:
             place.error(

@@ -181,6 +181,11 @@ def _no_history(loop: checked.For, diagnostics: Diagnostics) -> None:
         for statement in walk.all_statements(loop.body)
         if isinstance(statement, checked.Send | checked.Broadcast | checked.Emit)
     }
+    timers = [
+        statement.timer
+        for statement in walk.all_statements(loop.body)
+        if isinstance(statement, checked.Arm | checked.Disarm)
+    ]
     for statement in walk.all_statements(loop.body):
         for expression in walk.own_expressions(statement):
             for part in walk.everything(expression):
@@ -190,6 +195,13 @@ def _no_history(loop: checked.For, diagnostics: Diagnostics) -> None:
                         f"the iterations of this loop send `{part.subject.name}` themselves",
                         part.span,
                         "iterations run in parallel: read the history before the loop",
+                    )
+                if isinstance(part, checked.Deadline) and part.timer in timers:
+                    _report(
+                        diagnostics,
+                        f"the iterations of this loop change `{part.timer.name}` themselves",
+                        part.span,
+                        "iterations run in parallel: read the deadline before the loop",
                     )
 
 

@@ -52,6 +52,7 @@ def _visit(node: checked.Expression, computed: bool, diagnostics: Diagnostics) -
             | checked.QuantifiedIn()
             | checked.Comprehension()
             | checked.Sum()
+            | checked.PendingSum()
             | checked.SetOf()
             | checked.ListOf()
             | checked.MapOf()

@@ -189,6 +189,9 @@ def _includes(place: Surroundings, node: tree.BinaryExpression) -> checked.Expre
             Code.UNKNOWN_QUORUM,
             "`includes` is followed by the name of a quorum",
             node.right.span,
+            f"write `{node.right.function.text} of {node.right.arguments[0].span.text}`"
+            if isinstance(node.right, tree.CallExpression) and len(node.right.arguments) == 1
+            else None,
         )
     quorum = place.symbols.types.quorum(node.right.name)
     if not isinstance(set_.type, SetType):
@@ -210,7 +213,17 @@ def _includes(place: Surroundings, node: tree.BinaryExpression) -> checked.Expre
             f"it must be of type set {quorum.of}",
             (Label(quorum.span, "declared here"),),
         )
-    return checked.Includes(set_, quorum, node.span)
+    base = None if node.base is None else base_of(place, node.base, quorum)
+    return checked.Includes(set_, quorum, node.span, base=base)
+
+
+def base_of(place: Surroundings, node: tree.Expression, quorum: QuorumType) -> checked.Expression:
+    """Return `s` in `Q of s`."""
+    wanted = SetType(quorum.of)
+    found = place.infer(node, wanted)
+    if isinstance(found, checked.SingleNode) and node.span.text == found.type.name:
+        found = checked.Every(SetType(found.type), found.span)
+    return found if agree(found.type, wanted) else place.mismatch(node, found, wanted)
 
 
 def option(place: Surroundings, node: tree.Expression) -> checked.Expression:

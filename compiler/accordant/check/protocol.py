@@ -12,7 +12,7 @@ from typing import Literal, cast
 
 from msgspec.structs import replace
 
-from accordant.check import arithmetic, checked
+from accordant.check import arithmetic, checked, clocks, links
 from accordant.check.byzantine import check_speaks_of_correct_nodes, most_faulty
 from accordant.check.constants import assumption
 from accordant.check.declarations import Declarations, gather
@@ -148,7 +148,9 @@ class _ProtocolCheck:
     def run(self) -> checked.Protocol:
         """Check everything; the result means something only if no error was recorded."""
         named = self._types()
-        self._signatures()
+        network = links.network(self.protocol, self.diagnostics)
+        self._signatures(network)
+        self._constants()
         for role in self.declarations.roles():
             self._role_parts(role)
         ghosts = self._ghosts()
@@ -192,6 +194,9 @@ class _ProtocolCheck:
             byzantine=tuple(found for found in byzantine if found is not None),
             assumptions=tuple(p for p in properties if p.kind == "assume"),
             unions=tuple(t for t in named if isinstance(t, UnionType)),
+            network=network,
+            clocks=clocks.declared(self.protocol, self.diagnostics),
+            constants=tuple(self.symbols.constants.values()),
         )
         del self.symbols.definition, self.symbols.routine  # cycles would wait for the collector
         return result
@@ -224,15 +229,16 @@ class _ProtocolCheck:
     def _role_types(self, names: list[str]) -> tuple[RoleType, ...]:
         return tuple(RoleType(name, self.declarations.names[name].span) for name in names)
 
-    def _signatures(self) -> None:
+    def _signatures(self, network: checked.Network | None) -> None:
         symbols = self.symbols
         roles = self.declarations.roles()
         requesters, telling = handling(roles, "request"), tellers(roles)
         for d in self.declarations.signatures("message"):
             fields = symbols.types.fields(d.fields, "a message", compound=True)
             name = d.name.text
+            order, reliable = links.of_message(d, network, self.diagnostics)
             symbols.messages[name] = checked.Message(
-                name, fields, self.channels.channels(name), d.doc, d.span
+                name, fields, self.channels.channels(name), d.doc, d.span, order, reliable
             )
         for d in self.declarations.signatures("request"):
             fields = symbols.types.fields(d.fields, "a request", compound=True)
@@ -333,12 +339,20 @@ class _ProtocolCheck:
             declaration.span,
         )
 
+    def _constants(self) -> None:
+        for declaration in self.declarations.names.values():
+            if isinstance(declaration, tree.VariableDeclaration) and declaration.kind == "const":
+                variable = self._variable(declaration, None)
+                self.symbols.constants[variable.name] = variable
+                if not declaration.parameters:
+                    self.symbols.ghosts[variable.name] = variable
+
     def _ghosts(self) -> tuple[checked.Variable, ...]:
         for declaration in self.declarations.names.values():
-            if isinstance(declaration, tree.VariableDeclaration):
+            if isinstance(declaration, tree.VariableDeclaration) and declaration.kind == "ghost":
                 variable = self._variable(declaration, None)
                 self.symbols.ghosts[variable.name] = variable
-        return tuple(self.symbols.ghosts.values())
+        return tuple(v for v in self.symbols.ghosts.values() if v.kind == "ghost")
 
     # --- numbers ---
 

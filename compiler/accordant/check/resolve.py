@@ -300,12 +300,24 @@ class Types:
     def variable(self, declaration: tree.VariableDeclaration) -> Type:
         """Return the type of a variable; quorums only in ghosts."""
         found = self.resolve(declaration.type)
+        if declaration.parameters:
+            keys = tuple(self._argument(p.type) for p in declaration.parameters)
+            found = MapType(keys[0] if len(keys) == 1 else TupleType(keys), found)
         if declaration.kind != "ghost" and mentions_quorum(found):
             self.unsupported(
                 "a quorum can be kept only in a ghost variable",
                 declaration.type.span,
                 "keep a `set` of nodes and test it with `includes`",
             )
+            return ERROR
+        return found
+
+    def _argument(self, expression: tree.TypeExpression) -> Type:
+        found = self.value(expression, "an argument of a shared constant")
+        if has_collection(found):
+            message = f"an argument of a shared constant can't be of type {found}"
+            help_ = "pass one element, or declare a `function` with a body"
+            self.unsupported(message, expression.span, help_)
             return ERROR
         return found
 

@@ -375,6 +375,8 @@ class Surroundings(ABC):
         own = {} if self.role is None else symbols.variables.get(self.role.name, {})
         declarations = symbols.declarations
         known = (own, symbols.ghosts, declarations.members, declarations.names, ("self", "zero"))
+        if name == "now" and self.role is not None and declarations.protocol.clocks:
+            return True
         return self.scope.find(name) is not None or any(name in names for names in known)
 
     def is_declared(self, function: str) -> bool:

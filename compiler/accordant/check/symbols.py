@@ -29,6 +29,8 @@ class Symbols:
     `senders` are the roles that send each message. `channels_known` is false while the
     channels are still being collected; nothing that depends on them is reported then.
     `definition` checks a definition on its first use, and `routine` a function or procedure.
+    `ghosts` has all variables that belong to no node, including the shared constants that are used
+    by name; `constants` has all shared constants, including functions.
     """
 
     declarations: Declarations
@@ -44,6 +46,7 @@ class Symbols:
     timers: dict[str, dict[str, checked.Timer]] = field(default_factory=dict)
     variables: dict[str, dict[str, checked.Variable]] = field(default_factory=dict)
     ghosts: dict[str, checked.Variable] = field(default_factory=dict)
+    constants: dict[str, checked.Variable] = field(default_factory=dict)
     states: dict[str, dict[str, checked.State]] = field(default_factory=dict)
     definition: Callable[[tree.DefinitionDeclaration, Span], checked.Definition | None] = field(
         default=lambda _declaration, _use: None

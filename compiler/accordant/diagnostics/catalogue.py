@@ -80,6 +80,8 @@ class Code(Enum):
     UNBOUNDED_SUM = "E325"
     UNGUARDED_INTEGER = "E326"
     BAD_TEMPORAL = "E327"
+    BAD_LINKS = "E328"
+    BAD_CLOCKS = "E329"
     # Quorums and assumptions.
     NOT_LINEAR = "E401"
     BAD_THRESHOLD = "E402"

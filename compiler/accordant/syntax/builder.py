@@ -74,14 +74,21 @@ class Builder(ExpressionBuilder):
         self,
         meta: Meta,
         protocol: tuple[tree.Name, str | None] | Mistaken,
-        *parts: tree.Declaration | tree.Import | Mistaken,
+        *parts: tree.Declaration | tree.Import | tree.Network | tree.Clocks | Mistaken,
     ) -> tree.Protocol | None:
         if isinstance(protocol, Mistaken):
             return None
         name, doc = protocol
-        declarations = tuple(p for p in parts if not isinstance(p, tree.Import | Mistaken))
-        imports = tuple(part for part in parts if isinstance(part, tree.Import))
-        return tree.Protocol(name, doc, declarations, self._span(meta), imports)
+        others = tree.Import | tree.Network | tree.Clocks | Mistaken
+        return tree.Protocol(
+            name,
+            doc,
+            tuple(part for part in parts if not isinstance(part, others)),
+            self._span(meta),
+            tuple(part for part in parts if isinstance(part, tree.Import)),
+            tuple(part for part in parts if isinstance(part, tree.Network)),
+            tuple(part for part in parts if isinstance(part, tree.Clocks)),
+        )
 
     def import_declaration(self, meta: Meta, path: tuple[str, ...], *parts: object) -> tree.Import:
         names = tuple(part for part in parts if isinstance(part, tree.Name))
@@ -139,6 +146,31 @@ class Builder(ExpressionBuilder):
         doc: str | None,
     ) -> tree.SignatureDeclaration:
         return tree.SignatureDeclaration(str(kind), name, fields or (), None, doc, self._span(meta))
+
+    def message_signature(
+        self,
+        meta: Meta,
+        kind: Token,
+        name: tree.Name,
+        fields: tuple[tree.Parameter, ...] | None,
+        links: tuple[tree.Name, ...] | None,
+        doc: str | None,
+    ) -> tree.SignatureDeclaration:
+        return tree.SignatureDeclaration(
+            str(kind), name, fields or (), None, doc, self._span(meta), links=links or ()
+        )
+
+    def network(self, meta: Meta, words: tuple[tree.Name, ...], doc: str | None) -> tree.Network:
+        return tree.Network(words, self._span(meta))
+
+    def links(self, meta: Meta, *words: tree.Name) -> tuple[tree.Name, ...]:
+        return words
+
+    def link(self, meta: Meta, *words: Token) -> tree.Name:
+        return tree.Name(" ".join(words), self._span(meta))
+
+    def clocks(self, meta: Meta, amount: Token, unit: Token | None, doc: str | None) -> tree.Clocks:
+        return tree.Clocks(str(amount), None if unit is None else str(unit), self._span(meta))
 
     def output_signature(
         self,
@@ -221,6 +253,20 @@ class Builder(ExpressionBuilder):
         doc: str | None,
     ) -> tree.FunctionDeclaration:
         return tree.FunctionDeclaration("const", name, (), type, value, doc, self._span(meta))
+
+    def shared_constant(
+        self,
+        meta: Meta,
+        kind: Token,
+        name: tree.Name,
+        parameters: tuple[tree.Parameter, ...] | None,
+        type: tree.TypeExpression,
+        doc: str | None,
+    ) -> tree.VariableDeclaration:
+        span = self._span(meta)
+        return tree.VariableDeclaration(
+            "const", name, type, None, doc, span, None, parameters or ()
+        )
 
     def procedure(
         self, meta: Meta, name: tree.Name, parameters: tuple[tree.Parameter, ...], block: Body

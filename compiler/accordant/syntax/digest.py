@@ -22,6 +22,8 @@ _CLAIMS: Final = frozenset(
 _NAMES: Final = frozenset(
     {"EVENTUALLY", "LEADS", "IDLE", "VOLATILE", "UNREACHABLE", "FUNCTION", "PROCEDURE", "IMPORT"}
     | {"LIST", "UNION", "MATCH", "CASE", "PASS", "BEFORE"}
+    | {"NETWORK", "FIFO", "ONCE", "RELIABLE", "UNRELIABLE", "PENDING"}
+    | {"CLOCKS", "DRIFT", "PERCENT", "PPM"}
 )
 """Words that became keywords after nodes had stored digests of specs that use them as names."""
 

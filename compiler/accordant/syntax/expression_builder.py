@@ -12,6 +12,7 @@ from typing import NamedTuple, TypeAlias, TypeVar, cast
 from lark import Token, v_args
 from lark.tree import Meta
 from lark.visitors import Transformer_NonRecursive
+from msgspec.structs import replace
 
 from accordant.diagnostics import Source, Span
 from accordant.syntax import tree
@@ -101,6 +102,16 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
             str(operator), left, right, self._span(operator), self._span(meta), _enclosed(meta)
         )
 
+    def includes(
+        self,
+        meta: Meta,
+        left: tree.Expression,
+        operator: Token,
+        right: tree.Expression,
+        base: tree.Expression | None,
+    ) -> tree.BinaryExpression:
+        return replace(self.binary(meta, left, operator, right), base=base)
+
     def chain(self, meta: Meta, *parts: tree.Expression | Token) -> tree.BinaryExpression:
         operands = pairwise(part for part in parts if not isinstance(part, Token))
         links = (
@@ -133,6 +144,16 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         names = tuple(part for part in parts if isinstance(part, tree.Name))
         type_: tree.TypeExpression = parts[-1]  # type: ignore[assignment]  # the grammar's order
         return tree.Binder(names, type_, self._span(meta))
+
+    def quorum_binder(
+        self, meta: Meta, *parts: tree.Name | tree.TypeExpression | tree.Expression
+    ) -> tree.Binder:
+        names = tuple(part for part in parts if isinstance(part, tree.Name))
+        type_, base = cast("tuple[tree.TypeExpression, tree.Expression]", parts[-2:])
+        return tree.Binder(names, type_, self._span(meta), base)
+
+    def pending_binder(self, meta: Meta, event: tree.SentExpression) -> tree.PendingBinder:
+        return tree.PendingBinder(event, event.span)
 
     def set_binder(
         self, meta: Meta, pattern: tree.Pattern, domain: tree.Expression
@@ -217,11 +238,16 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         self,
         meta: Meta,
         element: tree.Expression,
-        *parts: tree.Binder | tree.SetBinder | _Shared | tree.Expression | None,
+        *parts: tree.AnyBinder | _Shared | tree.Expression | None,
     ) -> tree.Generator:
-        binders, last = tuple(_binders(parts, unpack=True)), parts[-1]
-        condition = None if isinstance(last, tree.Binder | tree.SetBinder | _Shared) else last
-        return tree.Generator(element, binders, condition, self._span(meta))
+        binders: list[tree.AnyBinder] = []
+        for part in parts:
+            if isinstance(part, tree.PendingBinder):
+                binders.append(part)
+            binders += _binders((part,), unpack=True)
+        last = parts[-1]
+        condition = None if isinstance(last, tree.AnyBinder | _Shared) else last
+        return tree.Generator(element, tuple(binders), condition, self._span(meta))
 
     def aggregate(
         self, meta: Meta, function: tree.Name, generator: tree.Generator
@@ -305,6 +331,15 @@ class ExpressionBuilder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         return tree.SentExpression(
             "sent", message.name, arguments, sender, receiver, self._span(meta)
         )
+
+    def pending(
+        self,
+        meta: Meta,
+        message: tree.Message,
+        sender: tree.Expression | None,
+        receiver: tree.Expression | None,
+    ) -> tree.SentExpression:
+        return replace(self.sent(meta, message, sender, receiver), kind="pending")
 
     def happened(
         self, meta: Meta, kind: Token, event: tree.Message, node: tree.Expression | None

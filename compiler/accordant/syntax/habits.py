@@ -22,6 +22,20 @@ IMPORTS = (
     "relative to this one"
 )
 
+IN_FLIGHT = "for a message in flight, write `pending M(…) from a to b`"
+IN_FLIGHT_WORDS = frozenset(
+    {
+        "flight",
+        "in_flight",
+        "inflight",
+        "transit",
+        "in_transit",
+        "network",
+        "pending",
+        "undelivered",
+    }
+)
+
 _TEMPORAL = {
     "always": "a safety property holds in every state: remove `always`",
     "never": "a safety property holds in every state: write `not` instead of `never`",

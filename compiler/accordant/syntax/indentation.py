@@ -84,6 +84,8 @@ _CLAUSES = {"ON": {"FROM", "WHEN"}, "PICK": {"WHERE"}, "CLEAR": {"WHERE"}, "SEND
 """By what a line begins with, the words that go on with it."""
 
 _OPENERS = frozenset([*DECLARATION_WORDS, *ROLE_WORDS, "if", "for"])
+_IN_FIRST_COLUMN = frozenset(["network", "clocks"])
+"""Openers that are common names elsewhere, so that a continued line may begin with one."""
 
 
 @dataclass(slots=True)
@@ -323,6 +325,8 @@ def unpaired_brackets(tokens: list[Token]) -> set[int]:
 def _begins_block(tokens: list[Token], index: int) -> bool:
     """Whether the line at `index` begins like a declaration, a part of a role, or a block."""
     if str(tokens[index]) not in _OPENERS or index + 1 == len(tokens):
+        return False
+    if str(tokens[index]) in _IN_FIRST_COLUMN and _column(tokens[index]) > 1:
         return False
     return can_be_name(tokens[index + 1])
 

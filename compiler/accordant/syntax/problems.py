@@ -7,6 +7,7 @@ is not reported.
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, field
 from typing import assert_never
 
@@ -44,6 +45,8 @@ _FOREIGN: dict[str, tuple[str | None, str]] = {
     "*=": ("ASSIGN", "write `x := x * …`; only `+=` and `-=` have a short form"),
     "/=": ("UNEQUAL", "inequality is `!=`"),
 }
+
+_DECIMAL = re.compile(r"[0-9]{1,9}\.[0-9]{1,9}")
 
 _UNITS = {"ms": 1, "s": 1000}
 
@@ -111,6 +114,9 @@ def report_problems(tokens: list[Token], source: Source, diagnostics: Diagnostic
             lines.tokens.append(token)
             number += token.type == NEWLINE
             continue
+        if _is_drift(lines.line) and _DECIMAL.fullmatch(token):
+            lines.tokens.append(_instead(token, "INT"))
+            continue
         lines.broken.add(number)
         _report(Problem(token.type), token, span_of(token, source), lines, diagnostics)
     if cut is not None:
@@ -118,6 +124,11 @@ def report_problems(tokens: list[Token], source: Source, diagnostics: Diagnostic
         lines.broken.add(number)
         _close(lines)
     return lines
+
+
+def _is_drift(line: list[Token]) -> bool:
+    """Whether a bound on drift comes next, the only number that may have a fraction."""
+    return [token.type for token in line] == ["CLOCKS", "DRIFT"]
 
 
 def _report(

@@ -184,7 +184,7 @@ class Generator(Struct, frozen=True):
     """`e for x in s, y: T where c`; `condition` may be None."""
 
     element: Expression
-    binders: tuple[Binder | SetBinder, ...]
+    binders: tuple[AnyBinder, ...]
     condition: Expression | None
     span: Span
 
@@ -265,7 +265,7 @@ class BinaryExpression(Struct, frozen=True):
     """Two operands and one of
 
     `and or implies iff = != < <= > >= in` `not in` `+ - * // %`, `includes` and `before`.
-    `enclosed`: in parentheses.
+    `enclosed`: in parentheses. `base` is `s` in `votes includes Q of s`.
     """
 
     operator: str
@@ -274,6 +274,7 @@ class BinaryExpression(Struct, frozen=True):
     operator_span: Span
     span: Span
     enclosed: bool = False
+    base: Expression | None = None
 
 
 class IsExpression(Struct, frozen=True):
@@ -288,7 +289,7 @@ class Quantifier(Struct, frozen=True):
     """`forall x, y: T, z: U: e`; a binder may be bounded: `forall x in s: e`."""
 
     kind: str  # "forall" or "exists"
-    binders: tuple[Binder | SetBinder, ...]
+    binders: tuple[AnyBinder, ...]
     body: Expression
     span: Span
 
@@ -296,8 +297,8 @@ class Quantifier(Struct, frozen=True):
 class SentExpression(Struct, frozen=True):
     """`sent M(a, _) from p to q`: such a message was sent, now or ever before.
 
-    `kind` is `sent`, `requested` (`requested R(a) at n`) or `output` (`output O(a) at n`);
-    for the last two `sender` is the node and `receiver` is None.
+    `kind` is the first word. In the forms with `at`, such as `requested R(a) at n`, `sender` is the
+    node and `receiver` is None.
     An argument that is None is a wildcard `_`.
     """
 
@@ -351,11 +352,12 @@ Expression: TypeAlias = Union[
 
 
 class Binder(Struct, frozen=True):
-    """`x, y: T` in a quantifier or comprehension."""
+    """`x, y: T` in a quantifier or comprehension; `base` is `s` in `q: Majority of s`."""
 
     names: tuple[Name, ...]
     type: TypeExpression
     span: Span
+    base: Expression | None = None
 
 
 class SetBinder(Struct, frozen=True):
@@ -364,6 +366,16 @@ class SetBinder(Struct, frozen=True):
     pattern: Pattern
     domain: Expression
     span: Span
+
+
+class PendingBinder(Struct, frozen=True):
+    """`for pending M(x) to b` in a generator."""
+
+    event: SentExpression
+    span: Span
+
+
+AnyBinder: TypeAlias = Binder | SetBinder | PendingBinder
 
 
 # --- patterns --------------------------------------------------------------------------
@@ -685,7 +697,8 @@ class UnionDeclaration(Struct, frozen=True):
 class SignatureDeclaration(Struct, frozen=True):
     """`message M(…)`, `request R(…)`, `output O(…)`, or `ask q(…): T`.
 
-    `kind` is `message`, `request`, `output` or `ask`; only `ask` has a `result`.
+    `kind` is `message`, `request`, `output` or `ask`; only `ask` has a `result`, and only a
+    message has `links`, the same words as in a `Network`.
     """
 
     kind: str
@@ -695,6 +708,7 @@ class SignatureDeclaration(Struct, frozen=True):
     doc: str | None
     span: Span
     volatile: bool = False
+    links: tuple[Name, ...] = ()
 
 
 class ParameterDeclaration(Struct, frozen=True):
@@ -775,7 +789,8 @@ class PropertyDeclaration(Struct, frozen=True):
 class VariableDeclaration(Struct, frozen=True):
     """`durable x: T = e`; `kind` is `durable`, `volatile`, `const` or `ghost`.
 
-    `purpose` is the property that a `ghost x: T for p` is there for.
+    `purpose` is the property that a `ghost x: T for p` is there for. A shared constant is a `const`
+    at the top level; if it has `parameters`, it is a function and `type` is that of its result.
     """
 
     kind: str
@@ -785,6 +800,7 @@ class VariableDeclaration(Struct, frozen=True):
     doc: str | None
     span: Span
     purpose: Name | None = None
+    parameters: tuple[Parameter, ...] = ()
 
 
 class TimerDeclaration(Struct, frozen=True):
@@ -935,6 +951,21 @@ class Import(Struct, frozen=True):
     span: Span
 
 
+class Network(Struct, frozen=True):
+    """`network fifo, reliable`. `at most once` is one of the `words`."""
+
+    words: tuple[Name, ...]
+    span: Span
+
+
+class Clocks(Struct, frozen=True):
+    """`clocks drift 0.5 percent`; `amount` is the number as written."""
+
+    amount: str
+    unit: str | None
+    span: Span
+
+
 class Protocol(Struct, frozen=True):
     """A whole spec."""
 
@@ -943,3 +974,5 @@ class Protocol(Struct, frozen=True):
     declarations: tuple[Declaration, ...]
     span: Span
     imports: tuple[Import, ...] = ()
+    networks: tuple[Network, ...] = ()
+    clocks: tuple[Clocks, ...] = ()

@@ -32,7 +32,7 @@ RESERVED = words(
 DECLARATION_WORDS = words(
     "opaque ordered counter enum record message request output ask parameter quorum "
     "byzantine fact definition ghost safety invariant possible eventually role scenario assume "
-    "function const import union"
+    "function const import union network clocks"
 )
 ROLE_WORDS = words("durable const ghost timer state on function procedure")
 STATEMENT_WORDS = words(
@@ -42,7 +42,8 @@ STATEMENT_WORDS = words(
 OTHER_WORDS = words(
     "protocol owned by of single never crashes stops without after to initial from when where "
     "timeout start recover requested sent at total survives option set list map "
-    "with expect violation crash forge most leads idle volatile before"
+    "with expect violation crash forge most leads idle volatile before "
+    "fifo once reliable unreliable pending drift percent ppm"
 )
 
 FUNCTIONS = (
@@ -115,6 +116,10 @@ RESERVED_TYPES = frozenset(word.upper() for word in RESERVED)
 # Before a name these begin an expression; before anything else they are names.
 _PREFIXES = frozenset({"TOTAL", "SENT", "REQUESTED", "OUTPUT", "ASK"})
 
+# Like those, but also common as names of variables and procedures, at the beginning of a line too.
+_EVENT_PREFIXES = frozenset({"PENDING"})
+_INFIXES = frozenset({"BEFORE", "LEADS", "OF"})
+
 # These go on with a phrase that has begun, so a keyword before them is a name.
 _LINKS = frozenset({"FROM", "TO", "AT", "WHEN", "WHERE", "SURVIVES", "FOR"})
 
@@ -154,6 +159,8 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
         return False
     if word == "LIST":
         return follower.type != "LPAR" and (not can_be_name(follower) or follower.type in _LINKS)
+    if word in _EVENT_PREFIXES:
+        return not can_be_name(follower) or follower.type in _LINKS | _INFIXES
     if word == "PASS":
         return follower.type not in {"_NEWLINE", "DOC"}
     if word == "MATCH":
