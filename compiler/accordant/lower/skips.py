@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+
+from msgspec.structs import replace
 
 from accordant.check import checked
+from accordant.lower.events import bind_fields
 from accordant.lower.handlers import HandlerScope
+from accordant.lower.histories import recorded
 from accordant.lower.storage import Storage
 from accordant.lower.values import (
     Names,
@@ -19,11 +23,13 @@ from accordant.model.system import (
 )
 from accordant.model.tags import padded
 from accordant.model.term import (
+    FALSE,
     Element,
     Sort,
     Term,
     Var,
     conjunction,
+    conjuncts,
     disjunction,
     equal,
     exists,
@@ -34,7 +40,7 @@ from accordant.model.term import (
 def skip_actions(
     storage: Storage, protocol: checked.Protocol, role: checked.Role, handled: Sequence[Action]
 ) -> Iterator[Action]:
-    """Yield the actions by which a node is up though no start or recover handler is enabled."""
+    """Yield the actions that consume a start, a recovery or a pending message without a handler."""
     triggers: tuple[tuple[str, str, Trigger], ...] = (
         ("start", "Fresh", system.Started()),
         ("recover", "Down", system.Recovered()),
@@ -43,12 +49,7 @@ def skip_actions(
         handlers = [action for action in handled if action.trigger == trigger]
         if not handlers:
             continue
-        names = Names()
-        node = names.fresh("self", Sort(role.type.name))
-        for action in handlers:
-            names.avoid(bound_variables(action.guard))
-            names.avoid(v for content in action.contents for v in bound_variables(content.formula))
-        scope = HandlerScope(storage, names, role.type.name, node)
+        scope = _scope(storage, role, handlers)
         place = (role.type.name, "phase")
         present = scope.now[place]
         assert isinstance(present, Scalar)
@@ -58,28 +59,105 @@ def skip_actions(
         if negation(due) in blocked:
             continue  # a handler that takes the event whatever the state is
         scope.now[place] = Scalar(Element("Up", present.term.sort))
-        results = {question.name: question.result for question in protocol.questions}
-        answers = [padded(storage.shapes.of(results[c.name]), c.variables) for c in scope.choices]
-        yield Action(
-            name=f"{role.type.name}.skip_{event}",
-            role=role.type.name,
-            handler=f"skip_{event}",
-            node=node,
-            trigger=trigger,
-            choices=tuple(scope.choices),
-            contents=(),
-            parameters=tuple(scope.parameters),
-            guard=conjunction((due, *answers, *blocked)),
-            updates=tuple(scope.updates()),
-            assertions=(),
-            span=role.span,
-        )
+        yield _skip(scope, protocol, role, f"skip_{event}", trigger, (due,), blocked)
+    for message in protocol.messages:
+        for channel in message.channels if message.order != "any" else ():
+            if channel.receiver == role.type:
+                origin = Sort(channel.sender.name)
+                if skip := _skip_message(storage, protocol, role, message, origin, handled):
+                    yield skip
 
 
-def disabled(scope: HandlerScope, action: Action) -> Term:
-    """Return the formula that an action is not enabled; answers become parameters."""
-    fresh = {v: scope.names.fresh(v.name, v.sort) for v in action.parameters if v != action.node}
-    renamed: dict[Var, Term] = {action.node: scope.stepping, **fresh}
+def _skip_message(
+    storage: Storage,
+    protocol: checked.Protocol,
+    role: checked.Role,
+    message: checked.Message,
+    origin: Sort,
+    handled: Sequence[Action],
+) -> Action | None:
+    """Return the action that consumes a message from a node of `origin`, unless none is refused."""
+    handlers = [
+        (action, trigger)
+        for action in handled
+        if isinstance(trigger := action.trigger, system.Received)
+        and (trigger.message, trigger.sender.sort) == (message.name, origin)
+    ]
+    scope = _scope(storage, role, [action for action, _ in handlers])
+    layout, node = storage.signature("message", message.name), scope.stepping
+    phase = scope.now.get((role.type.name, "phase"))
+    if isinstance(phase, Scalar):
+        scope.guard.append(equal(phase.term, Element("Up", phase.term.sort)))
+    sender = scope.names.fresh("sender", origin)
+    scope.parameters.append(sender)
+    patterns = tuple(checked.IgnorePattern(field.type) for field in message.fields)
+    fields, arguments = bind_fields(scope, message.fields, patterns, layout.tagged, "history")
+    scope.guard.append(recorded(layout, sender, node, arguments, scope.names))
+    own, known = system.Received(message.name, sender, fields), conjuncts(conjunction(scope.guard))
+    blocked: list[Term] = []
+    for action, trigger in handlers:
+        given = dict(zip(_inputs(trigger), _inputs(own), strict=True))
+        ours: dict[Var, Term] = {action.node: node, **given}
+        for taker in action.takers:
+            parts = [p for p in conjuncts(taker.guard) if substitute(p, ours) not in known]
+            blocked.append(disabled(scope, replace(taker, guard=conjunction(parts)), given))
+    if FALSE in blocked:
+        return None
+    several = sum(channel.receiver == role.type for channel in message.channels) > 1
+    name = f"skip_{message.name}" + (f"_from_{origin}" if several else "")
+    return _skip(scope, protocol, role, name, own, scope.guard, blocked)
+
+
+def _inputs(trigger: system.Received) -> Iterator[Var]:
+    yield trigger.sender
+    for field in trigger.fields:
+        yield from field.variables if field.present is None else (field.present, *field.variables)
+
+
+def _scope(storage: Storage, role: checked.Role, handlers: Sequence[Action]) -> HandlerScope:
+    names = Names()
+    node = names.fresh("self", Sort(role.type.name))
+    for action in handlers:
+        names.avoid(bound_variables(action.guard))
+        names.avoid(v for content in action.contents for v in bound_variables(content.formula))
+    return HandlerScope(storage, names, role.type.name, node)
+
+
+def _skip(
+    scope: HandlerScope,
+    protocol: checked.Protocol,
+    role: checked.Role,
+    name: str,
+    trigger: Trigger,
+    due: Sequence[Term],
+    blocked: Sequence[Term],
+) -> Action:
+    results = {question.name: question.result for question in protocol.questions}
+    answers = [padded(scope.shapes.of(results[c.name]), c.variables) for c in scope.choices]
+    return Action(
+        name=f"{role.type.name}.{name}",
+        role=role.type.name,
+        handler=name,
+        node=scope.stepping,
+        trigger=trigger,
+        choices=tuple(scope.choices),
+        contents=(),
+        parameters=tuple(scope.parameters),
+        guard=conjunction((*due, *answers, *blocked)),
+        updates=tuple(scope.updates()),
+        assertions=(),
+        span=role.span,
+    )
+
+
+def disabled(scope: HandlerScope, action: Action, given: Mapping[Var, Var] | None = None) -> Term:
+    """Return the formula that an action is not enabled; answers become parameters.
+
+    `given` has the scope's own parameters for the inputs of the event.
+    """
+    known = {action.node: scope.stepping, **(given or {})}
+    fresh = {v: scope.names.fresh(v.name, v.sort) for v in action.parameters if v not in known}
+    renamed: dict[Var, Term] = {**known, **fresh}
     asked: set[Var] = set()
     for choice in action.choices:
         if choice.kind == "ask":

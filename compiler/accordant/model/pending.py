@@ -1,0 +1,195 @@
+"""Formulas about the messages in flight, written over the relations of `model.links`.
+
+Lowering and inference both build them here, so an inferred lemma means what its text says.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import reduce
+from itertools import product
+from typing import Literal, TypeAlias, assert_never
+
+from accordant.model.forms import Names, rename
+from accordant.model.links import Pending
+from accordant.model.sorts import OrderedSort
+from accordant.model.substitute import exists_conjunction
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    ONE,
+    ZERO,
+    Apply,
+    Sort,
+    Symbol,
+    Term,
+    Truth,
+    Var,
+    arithmetic,
+    at_most,
+    conjunction,
+    disjunction,
+    equal,
+    free_variables,
+    ite,
+    negation,
+    summation,
+)
+
+Row: TypeAlias = tuple[Term, ...]
+
+_SORT = Sort("link position")
+POSITIONS = OrderedSort(
+    _SORT,
+    less=Symbol(f"{_SORT}.<", (_SORT, _SORT), BOOL, False, kind="less"),
+    zero=Symbol(f"{_SORT}.zero", (), _SORT, False, kind="zero"),
+)
+"""The hidden sort of positions. Its name is no identifier, so no spec can declare it."""
+
+
+def earlier_position(left: Term, right: Term) -> Term:
+    """Return `left < right` of two positions."""
+    return FALSE if left == right else Apply(POSITIONS.less, (left, right))
+
+
+def same_row(left: Iterable[Term], right: Iterable[Term]) -> Term:
+    """Return the formula that two rows are equal."""
+    return conjunction(equal(a, b) for a, b in zip(left, right, strict=True))
+
+
+def in_flight(pending: Pending, row: Row) -> Term:
+    """Return the formula that a row is a pending copy.
+
+    In a reachable state the history has every pending message. Saying so here spares every proof
+    an invariant.
+    """
+    message = row[: pending.position]
+    if len(pending.history.arguments) < len(message):
+        message = (message[0], *message[2:])
+    return conjunction((Apply(pending.symbol, row), Apply(pending.history, message)))
+
+
+def same_loop(one: Pending, other: Pending) -> bool:
+    """Whether copies of two relations can share a position on one link."""
+    return bool(one.loops and other.loops) and one.loops[0].name == other.loops[0].name
+
+
+def sent_earlier(one: Pending, first: Row, other: Pending, second: Row) -> Term:
+    """Return the formula that one run of a loop certainly sends `first` before `second`."""
+    found: Term = Truth(one.statement < other.statement)
+    common = [(a, b) for a, b in zip(one.loops, other.loops, strict=False) if a.name == b.name]
+    for mine, theirs in reversed(common):
+        left, right = [first[i] for i in mine.columns], [second[i] for i in theirs.columns]
+        found = conjunction((same_row(left, right), found))
+        if mine.ordered:
+            found = disjunction((negation(at_most(right[0], left[0])), found))
+    return found
+
+
+@dataclass(frozen=True, slots=True)
+class Pattern:
+    """The messages of one history that a formula speaks of.
+
+    They are the values of `row` (sender, receiver, fields) for those values of `free` that satisfy
+    `condition`. Each of `free` is a column of `row`. `weight` is what a copy adds to a sum.
+    """
+
+    history: Symbol
+    row: Row
+    free: tuple[Var, ...]
+    condition: Term
+    weight: Term = ONE
+
+
+@dataclass(frozen=True, slots=True)
+class _Copy:
+    pending: Pending
+    row: Row
+    free: tuple[Var, ...]
+    holds: Term
+    weight: Term
+
+
+View: TypeAlias = Callable[[Pending, Row], Term]
+"""Says whether a row is pending, in some state or in the middle of a step."""
+
+
+@dataclass(frozen=True, slots=True)
+class Query:
+    """A question about the copies that match `first`.
+
+    Is there `some` copy; are there two (`twice`); is one `ahead` of a copy that matches `second`,
+    which has the same sender and receiver; what is the `sum` of their weights?
+    """
+
+    kind: Literal["some", "twice", "ahead", "sum"]
+    first: tuple[Pattern, ...]
+    second: tuple[Pattern, ...] = ()
+
+    @property
+    def variables(self) -> tuple[Var, ...]:
+        """The variables that the answer depends on."""
+        found: set[Var] = set()
+        for one in (*self.first, *self.second):
+            terms = (*one.row, one.condition, one.weight)
+            found |= set[Var]().union(*map(free_variables, terms)).difference(one.free)
+        return tuple(sorted(found, key=lambda variable: variable.name))
+
+    def term(self, relations: Sequence[Pending], names: Names, view: View = in_flight) -> Term:
+        """Return the answer. `names` must not make the names of `variables`."""
+
+        def copies(patterns: Sequence[Pattern]) -> list[_Copy]:
+            return list(_copies(patterns, relations, names, view))
+
+        first = copies(self.first)
+        match self.kind:
+            case "some":
+                return disjunction(exists_conjunction(c.free, [c.holds]) for c in first)
+            case "twice":
+                second = copies(self.first)
+                return disjunction(
+                    _both(a, b, negation(same_row(a.row, b.row) if i == 0 else FALSE))
+                    for start, a in enumerate(first)
+                    for i, b in enumerate(second[start:])
+                )
+            case "ahead":
+                pairs = product(first, copies(self.second))
+                return disjunction(_both(a, b, _ahead(a, b)) for a, b in pairs)
+            case "sum":
+                sums = (summation(c.free, ite(c.holds, c.weight, ZERO)) for c in first)
+                return reduce(lambda left, right: arithmetic("+", left, right), sums, ZERO)
+        assert_never(self.kind)
+
+
+def _copies(
+    patterns: Sequence[Pattern], relations: Sequence[Pending], names: Names, view: View
+) -> Iterator[_Copy]:
+    for pattern, pending in product(patterns, relations):
+        if pending.history == pattern.history:
+            own = {variable: names.again(variable) for variable in pattern.free}
+            hidden = hidden_columns(pending, names)
+            *row, condition, weight = (
+                rename(term, names.again, own)
+                for term in (*pattern.row, pattern.condition, pattern.weight)
+            )
+            holds = conjunction((view(pending, (*row, *hidden)), condition))
+            yield _Copy(pending, (*row, *hidden), (*own.values(), *hidden), holds, weight)
+
+
+def hidden_columns(pending: Pending, names: Names) -> tuple[Var, ...]:
+    """Return variables for the position of a copy and the columns after it."""
+    sorts = pending.symbol.arguments[pending.position + 1 :]
+    return names.fresh("position", _SORT), *(names.fresh("round", sort) for sort in sorts)
+
+
+def _both(one: _Copy, other: _Copy, condition: Term) -> Term:
+    return exists_conjunction((*one.free, *other.free), (one.holds, other.holds, condition))
+
+
+def _ahead(one: _Copy, other: _Copy) -> Term:
+    left, right = one.row[one.pending.position], other.row[other.pending.position]
+    if not same_loop(one.pending, other.pending):
+        return earlier_position(left, right)
+    within = sent_earlier(one.pending, one.row, other.pending, other.row)
+    return disjunction((earlier_position(left, right), conjunction((equal(left, right), within))))
