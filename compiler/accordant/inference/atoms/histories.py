@@ -35,20 +35,25 @@ _Kept: TypeAlias = tuple[tuple[Var, ...], ...]
 def of_records(model: Model) -> Iterator[Word]:
     """Yield that something was recorded, whatever is at some of its places."""
     for signature in (*model.messages, *model.requests, *model.outputs):
-        columns = {history: places(signature, history) for history in signature.histories}
-        nested = {i for i, field in enumerate(signature.fields, 2) if has_variant(field.shape)}
-        for said in selections(2 + len(signature.fields)):
-            alike: dict[tuple[_Kept, tuple[Term, ...]], list[Apply]] = {}
-            for history, row in columns.items():
-                if row[1] or 1 not in said:
-                    for case in cases(signature, row, said):
-                        atom = Apply(history.symbol, sum(case, ()))
-                        tags = sum((case[place] for place in said if place in nested), ())
-                        for kept in _kept(case, said, nested):
-                            alike.setdefault((kept, tags), []).append(atom)
-            for (kept, _), atoms in alike.items():
-                cost = PART + kept.count(()) + _OUTPUT * (signature in model.outputs)
-                yield from projected(model, atoms, sum(kept, ()), cost)
+        yield from of_signature(model, signature)
+
+
+def of_signature(model: Model, signature: SignatureLayout) -> Iterator[Word]:
+    """Yield the atoms for one message, request or output."""
+    columns = {history: places(signature, history) for history in signature.histories}
+    nested = {i for i, field in enumerate(signature.fields, 2) if has_variant(field.shape)}
+    for said in selections(2 + len(signature.fields)):
+        alike: dict[tuple[_Kept, tuple[Term, ...]], list[Apply]] = {}
+        for history, row in columns.items():
+            if row[1] or 1 not in said:
+                for case in cases(signature, row, said):
+                    atom = Apply(history.symbol, sum(case, ()))
+                    tags = sum((case[place] for place in said if place in nested), ())
+                    for kept in _kept(case, said, nested):
+                        alike.setdefault((kept, tags), []).append(atom)
+        for (kept, _), atoms in alike.items():
+            cost = PART + kept.count(()) + _OUTPUT * (signature in model.outputs)
+            yield from projected(model, atoms, sum(kept, ()), cost)
 
 
 def _kept(

@@ -33,10 +33,12 @@ from accordant.inference.atoms.atom import (
     variables,
 )
 from accordant.inference.atoms.histories import of_records, projected, selections
+from accordant.inference.atoms.pending import of_pending
 from accordant.inference.atoms.quorum_reports import of_reports
 from accordant.inference.atoms.quorums import of_quorums
 from accordant.inference.atoms.variants import of_variants
 from accordant.inference.keys import keys
+from accordant.inference.pending import has_position
 from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
 from accordant.model.forms import instantiate, rebuild, replace
 from accordant.model.sorts import (
@@ -115,13 +117,14 @@ def vocabulary(model: Model) -> tuple[Word, ...]:
     found: dict[Term, Word] = {}
     for word in (
         *simple,
+        *of_pending(model),
         *_of_values(model),
         *_of_entries(model),
         *_of_the_spec(model),
         *of_quorums(model, simple),
         *of_reports(model, simple),
     ):
-        if not liars(model, word.term) <= {*word.formals}:
+        if has_position(model, word.formals) or not liars(model, word.term) <= {*word.formals}:
             continue
         if any(variable.sort in alone for variable in bound_variables(word.term)):
             continue
@@ -206,7 +209,7 @@ def _of_symbols(model: Model) -> Iterator[Word]:
         yield Word((node,), correct, 4, "rigid", denied=_FAULTY)
         structural.add(byzantine.faulty)
     for symbol in model.symbols:
-        if symbol in structural:
+        if symbol in structural or symbol.kind == "pending":
             continue
         cost = PART + (symbol.mutable and symbol not in lasting)
         if symbol.is_history:
@@ -294,7 +297,7 @@ def _of_entries(model: Model) -> Iterator[Word]:
     changing = [s for s in model.symbols if s.mutable and s not in structural]
     places = [s for s in changing if s.result in model.orders]
     for entry, place in product(changing, places):
-        if entry.result != BOOL or entry.is_history:
+        if entry.result != BOOL or entry.is_history or entry.kind == "pending":
             continue
         for at, sort in enumerate(entry.arguments):
             others = (*entry.arguments[:at], *entry.arguments[at + 1 :])
