@@ -22,6 +22,7 @@ from accordant.lower.values import (
     flatten,
 )
 from accordant.model.substitute import exists_conjunction, substitute
+from accordant.model.system import Iteration
 from accordant.model.term import (
     TRUE,
     Term,
@@ -52,11 +53,16 @@ class Loop:
     condition: Term = TRUE
     positions: tuple[Var, ...] = ()
     placed: Term = TRUE
+    iterations: tuple[Iteration, ...] = ()
 
     def extended(self, variables: tuple[Var, ...], *conditions: Term) -> Loop:
         """Return the loop with more variables and conditions."""
         condition = conjunction((self.condition, *conditions))
         return replace(self, variables=self.variables + variables, condition=condition)
+
+    def entered(self, variables: tuple[Var, ...], ordered: bool) -> Loop:
+        """Return the loop with one more of `iterations`."""
+        return replace(self, iterations=(*self.iterations, Iteration(variables, ordered)))
 
     def repeated(self, position: Var, placed: Term) -> Loop:
         """Return the loop with one more of `positions`."""

@@ -36,7 +36,8 @@ class Effects:
         """
         rounds = (*loop.variables, *loop.positions)
         condition = conjunction((loop.condition, loop.placed, path))
-        self._found.append((Effect(kind, name, rounds, condition, (), receiver), arguments))
+        effect = Effect(kind, name, rounds, condition, (), receiver, loop.iterations)
+        self._found.append((effect, arguments))
         return self._found[-1][0]
 
     def lowered(self) -> Iterator[Effect]:

@@ -21,6 +21,7 @@ from accordant.lower.counters import Distances
 from accordant.lower.data import Data, is_case, lower_data
 from accordant.lower.histories import Recorded as Recorded
 from accordant.lower.histories import recorded as recorded
+from accordant.lower.links_formulas import lower_pending
 from accordant.lower.recall import earlier, recalled
 from accordant.lower.shapes import has_set_sort
 from accordant.lower.storage import Storage, faulty_symbol, parameter_symbol
@@ -199,6 +200,8 @@ class Scope(Context):
                 return Scalar(lower_now(self, expression))
             case checked.Deadline():
                 return lower_deadline(self, expression, self.node, self.timings)
+            case checked.PendingSum():
+                return Scalar(lower_pending(self, expression, self.records))
             case checked.Match() | checked.Survives():
                 raise AssertionError(f"{type(expression).__name__} is lowered where it stands")
             case _:
@@ -256,6 +259,8 @@ class Scope(Context):
                 return exists(variables, conjunction((member, inner)))
             case checked.Sent():
                 return self._sent(expression)
+            case checked.Pending() | checked.Ahead():
+                return lower_pending(self, expression, self.records)
             case checked.Recalled():
                 return recalled(self, expression)
             case checked.CallDefinition(definition=definition, arguments=arguments):

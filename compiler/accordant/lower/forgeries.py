@@ -7,6 +7,7 @@ is who it says is taken for granted: nobody sends in the name of another. A faul
 handlers of its role as well; what is in its variables means nothing, and properties speak of
 correct nodes. A message that is only ever broadcast is recorded as sent to all; a faulty node that
 tells some nodes one thing and others another is one that sent both, and each node received one.
+On a link without duplicates, the copy is pending for one receiver only.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ def _forgery(
     scope = HandlerScope(storage, names, role.type.name, node)
     target = Sort(channel.receiver.name)
     receiver: Var | None = None
-    if not channel.broadcast_only:
+    if not channel.broadcast_only or message.order != "any":
         receiver = names.fresh("receiver", target)
         scope.parameters.append(receiver)
     scope.guard.append(Apply(faulty_symbol(role.type.name), (node,)))

@@ -333,6 +333,9 @@ class HandlerScope(StepScope):
             index = self.names.fresh("i", INT)
             there = values.all_equal(variables, self.row_at(domain.list, index))
             loop = loop.repeated(index, conjunction((in_range(domain.list, index), there)))
+            loop = loop.entered((index,), ordered=True)
+        else:
+            loop = loop.entered(variables, isinstance(statement.domain, checked.Interval))
         self._round_body(statement.body, loop, TRUE, path, effects)
 
     def _round_body(

@@ -52,7 +52,7 @@ class Recorded:
     row: Callable[[Columns], Term]
 
 
-def _is_sent_set(member: Symbol, term: Term, value: SetValue, names: Names) -> Term:
+def is_sent_set(member: Symbol, term: Term, value: SetValue, names: Names) -> Term:
     """Return the formula that a field's column stands for the set `value`.
 
     The history may be the guard of a variable for a nested set. An equivalent equation then gives
@@ -110,7 +110,7 @@ def recorded(
         for field, value in zip(layout.fields, fields, strict=True):
             if field.member is not None and isinstance(value, SetValue) and value.term is None:
                 (term,) = any_of(field.shape, field.name)
-                conjuncts.append(_is_sent_set(field.member, term, value, names))
+                conjuncts.append(is_sent_set(field.member, term, value, names))
                 columns.append(term)
             elif isinstance(value, SetValue):
                 assert value.term is not None

@@ -188,7 +188,11 @@ class _Step:
             copy += rounds
             unused.append(disjunction((source, conjunction(map(self._unused, rounds)))))
             for one in relations:
-                chosen, row, present = [source], list[Term](ends), iter(histories[one.history].present)
+                chosen, row, present = (
+                    [source],
+                    list[Term](ends),
+                    iter(histories[one.history].present),
+                )
                 for field in trigger.fields:
                     some = True if field.present is None else next(present)
                     if field.present is not None and some is None:
@@ -216,7 +220,9 @@ class _Step:
                 at, other = receipt.pending.position, self._names.again(position)
                 row = (*receipt.row[:at], other, *receipt.row[at + 1 :])
                 there = conjunction((receipt.chosen, Apply(receipt.pending.symbol, row)))
-                yield forall((other,), implication(there, negation(earlier_position(position, other))))
+                yield forall(
+                    (other,), implication(there, negation(earlier_position(position, other)))
+                )
             return
         for one in self._link(trigger.sender, self._action.node):
             free = _row(one, self._names)[2:]
@@ -364,6 +370,8 @@ def _expanded(
         return change(rename(found, names.again, given))
 
     def change(term: Term) -> Term:
-        return term if symbols_of(term).isdisjoint(storage.placeholders) else transform(term, answer)
+        return (
+            term if symbols_of(term).isdisjoint(storage.placeholders) else transform(term, answer)
+        )
 
     return _mapped(node, change) if storage.placeholders else node

@@ -79,7 +79,9 @@ class Sends:
         self, storage: Storage, orders: Mapping[str, str], action: Action, names: Names
     ) -> None:
         self._storage, self._orders, self._action, self._names = storage, orders, action, names
-        self._effects = [e for e in (*action.effects, *_forged(storage, action)) if e.kind == "send"]
+        self._effects = [
+            e for e in (*action.effects, *_forged(storage, action)) if e.kind == "send"
+        ]
         self._shared: dict[tuple[object, Sort], Var] = {}
         self.contents: list[Content] = []
         self.sends: list[Send] = []
@@ -105,7 +107,9 @@ class Sends:
     ) -> Iterator[Send]:
         names, target, fifo = self._names, _target(effect), self._orders[effect.name] == "fifo"
         keys = _keys(effect)
-        arguments = [self._value(effect, *pair) for pair in zip(layout.fields, effect.fields, strict=True)]
+        arguments = [
+            self._value(effect, *pair) for pair in zip(layout.fields, effect.fields, strict=True)
+        ]
         receiver = None if isinstance(effect.receiver, Sort) else effect.receiver
         shares = fifo and self._shares_links(effect)
         owner = effect.loops[0].variables if shares else number
@@ -122,7 +126,9 @@ class Sends:
                 place = [*given, None, *extra].index
                 for loop in effect.loops:
                     label = " ".join((self._action.name, *(v.name for v in loop.variables)))
-                    loops.append(SendingLoop(label, tuple(map(place, loop.variables)), loop.ordered))
+                    loops.append(
+                        SendingLoop(label, tuple(map(place, loop.variables)), loop.ordered)
+                    )
             symbol = Symbol(name, sorts, BOOL, True, kind="pending", declared=layout.name)
             pending = Pending(symbol, history.symbol, len(extra), (*loops,), number * bool(loops))
             columns = tuple(names.fresh("column", sort) for sort in sorts)
@@ -224,7 +230,9 @@ def _forged(storage: Storage, action: Action) -> Iterator[Effect]:
         if field.member is not None:
             fields.append(Elements(row, Apply(field.member, (*row, *given.variables))))
         elif given.present is not None:
-            fields.append(Elements(row, conjunction((given.present, same_row(row, given.variables)))))
+            fields.append(
+                Elements(row, conjunction((given.present, same_row(row, given.variables))))
+            )
         else:
             fields.append(given.variables)
     yield Effect("send", trigger.message, (), TRUE, tuple(fields), trigger.receiver or trigger.role)

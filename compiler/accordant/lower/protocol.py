@@ -34,6 +34,7 @@ from accordant.lower.expressions import Scope, recorded
 from accordant.lower.forgeries import forgeries
 from accordant.lower.handlers import HandlerScope
 from accordant.lower.limits import limit_size, too_large
+from accordant.lower.links import with_links
 from accordant.lower.obligations import raising_actions
 from accordant.lower.parameters import parameter_axioms
 from accordant.lower.scenarios import lower_scenario
@@ -148,7 +149,7 @@ def lower(protocol: checked.Protocol) -> Model:
         byzantine=tuple(lower_faults(byzantine) for byzantine in protocol.byzantine),
         timers=tuple(timer for role in protocol.roles for timer in _timers(storage, role)),
     )
-    model = with_clocks(storage, protocol, model)
+    model = with_links(storage, protocol, with_clocks(storage, protocol, model))
     model = eliminated(storage.shapes, with_histories(storage, model))
     symbols = tuple(dict.fromkeys((*storage.symbols, *model.symbols)))
     model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=symbols)

@@ -34,6 +34,7 @@ from accordant.model.layout import (
     leaves,
     symbols_in,
 )
+from accordant.model.pending import Query
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
@@ -136,6 +137,18 @@ def _column_names(name: str, shape: Flat) -> Iterator[str]:
 
 
 @dataclass(frozen=True, slots=True)
+class Placeholder:
+    """A `pending` in a formula: see `links_formulas`.
+
+    In a handler, it stands after the first `records` additions to the histories of messages.
+    """
+
+    query: Query
+    old: bool
+    records: int
+
+
+@dataclass(frozen=True, slots=True)
 class Storage:
     """All sorts, layouts and symbols of one protocol.
 
@@ -159,6 +172,7 @@ class Storage:
         default_factory=dict, compare=False
     )
     clocks: checked.Clocks | None = None
+    placeholders: dict[Symbol, Placeholder] = dataclasses.field(default_factory=dict, compare=False)
 
     def declaration(self, name: str) -> DeclaredSort:
         """Return the declaration of a sort."""

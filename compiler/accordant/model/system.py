@@ -145,11 +145,16 @@ class FieldParameters(Struct, frozen=True):
 
 
 class Received(Struct, frozen=True):
-    """A message was delivered: from the node `sender`."""
+    """A message was delivered: from the node `sender`.
+
+    On a link without duplicates, the parameters `copy` say which pending copy: its position, and
+    which statement and iteration sent it if loops send such messages.
+    """
 
     message: str
     sender: Var
     fields: tuple[FieldParameters, ...]
+    copy: tuple[Var, ...] = ()
 
 
 class Requested(Struct, frozen=True):
@@ -219,12 +224,20 @@ class Elements(Struct, frozen=True):
 EffectKind: TypeAlias = Literal["send", "output", "arm", "arm if idle", "disarm"]
 
 
+class Iteration(Struct, frozen=True):
+    """The `variables` that identify an iteration of a loop: one ascending integer if `ordered`."""
+
+    variables: tuple[Var, ...]
+    ordered: bool
+
+
 class Effect(Struct, frozen=True):
     """A statement that sends the message `name`, outputs it, or starts or stops that timer.
 
     It happens once for each value of `rounds` (the variables of enclosing loops) that satisfies
     `condition`. Terms are over these, the action's parameters and the state before the step. A
-    flat field is given by its columns. `receiver` is a node, or the role of a broadcast.
+    flat field is given by its columns. `receiver` is a node, or the role of a broadcast. `loops`
+    are the enclosing loops, outermost first; their variables determine the other `rounds`.
     """
 
     kind: EffectKind
@@ -233,6 +246,7 @@ class Effect(Struct, frozen=True):
     condition: Term
     fields: tuple[tuple[Term, ...] | Elements, ...]
     receiver: Term | Sort | None = None
+    loops: tuple[Iteration, ...] = ()
 
 
 class Action(Placed, frozen=True):
