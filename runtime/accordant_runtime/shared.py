@@ -24,6 +24,7 @@ from accordant_runtime.types import (
     TupleShape,
     Types,
     UnionShape,
+    default,
 )
 
 SHARED: Final = ""
@@ -67,7 +68,16 @@ def shared_constants(module: Module) -> dict[str, SharedConstant]:
 def shared_value(module: Module, cluster: Any, name: str, *arguments: object) -> Any:
     """Return the value of a shared constant, or of a shared function at `arguments`."""
     field = shared_fields(module)[name]
-    return getattr(cluster, f"{field}_of")(*arguments) if arguments else getattr(cluster, field)
+    if not arguments:
+        return getattr(cluster, field)
+    if (apply := getattr(cluster, f"{field}_of", None)) is not None:
+        return apply(arguments[0] if len(arguments) == 1 else arguments)
+    value, shape = getattr(cluster, field), shared_constants(module)[name].result
+    for argument in arguments:  # a map that the code uses as a whole
+        assert isinstance(shape, MapShape)
+        shape = shape.value
+        value = value[argument] if argument in value else default(shape)
+    return value
 
 
 def encode_shared(module: Module, cluster: Any) -> dict[str, Json]:

@@ -22,7 +22,7 @@ EXPRESSIONS = (
 )
 OPERATORS = (
     *(ast.And, ast.Or, ast.Not, ast.Add, ast.Sub, ast.BitOr, ast.Mult, ast.FloorDiv),
-    *(ast.Mod, ast.USub),
+    *(ast.Mod, ast.USub, ast.BitAnd),
     *(ast.Eq, ast.NotEq, ast.Lt, ast.LtE, ast.Gt, ast.GtE, ast.In, ast.NotIn, ast.Is, ast.IsNot),
 )
 BUILT_IN = {"len", "min", "max", "sum", "all", "any", "sorted", "set", "frozenset"}
@@ -133,7 +133,11 @@ class Handler(ast.NodeVisitor):
             case ast.Name(id=name):
                 assert name in BUILT_IN | self.defined, name
             case ast.Attribute(value=value, attr=name):
-                assert name in METHODS or ast.unparse(value) == "self", name
+                assert name in METHODS or ast.unparse(value) in (
+                    "self",
+                    "self.cluster",
+                    "cluster",
+                ), name
                 self.visit(value)
             case other:
                 raise AssertionError(ast.unparse(other))

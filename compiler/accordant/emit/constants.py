@@ -152,8 +152,7 @@ class _Writer(Expressions):
 
     def variable(self, node: checked.Read) -> str:
         """Return the attribute that holds a constant of any node."""
-        if node.node is None:
-            return Expressions.variable(self, node)
+        assert node.node is not None
         role = node.node.type
         assert isinstance(role, RoleType)
         attribute = self.names.variable(role, node.variable.name)

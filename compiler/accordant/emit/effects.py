@@ -71,6 +71,7 @@ class Durability:
                 | checked.Require()
                 | checked.Assert()
                 | checked.Assume()
+                | checked.Linearize()
             ):
                 return None
             case _:
@@ -222,6 +223,7 @@ def _disturbs(statement: checked.Statement, acted: list[checked.Statement]) -> b
             | checked.Require()
             | checked.Assert()
             | checked.Assume()
+            | checked.Linearize()
         ):
             return False
         case _:

@@ -18,7 +18,6 @@ from accordant.check.types import (
     ListType,
     MapType,
     OpaqueType,
-    QuorumType,
     RoleType,
     SetType,
     TupleType,
@@ -26,10 +25,12 @@ from accordant.check.types import (
     UnionType,
     element_type,
 )
+from accordant.check.walk import rewritten
 from accordant.emit import types
 from accordant.emit.scopes import Names
 from accordant.emit.sets import in_order
 from accordant.emit.strength import Strength
+from accordant.emit.traits import is_constant, is_simple, is_total, needs_cluster, needs_now
 from accordant.emit.values import frozen
 
 
@@ -118,7 +119,7 @@ class Expressions:
             case checked.Read():
                 return node.variable.kind == "const"
             case checked.Lookup():
-                return not isinstance(_root(node), checked.Read)
+                return not _is_stored(_root(node))
             case _:
                 return isinstance(node, _FIXED)
 
@@ -132,6 +133,10 @@ class Expressions:
                 return Code("self.id")
             case checked.SingleNode(type=role):
                 return Code(f"{self.cluster}.{self.names.nodes_of(role)}[0]")
+            case checked.Read(node=None):
+                return Code(f"{self.cluster}.{self.names.shared(node.variable)}")
+            case checked.Now():
+                return Code("now")
             case checked.Read():
                 return self.stored(self.variable(node), node.type)
             case checked.BoolValue(value=value):
@@ -173,8 +178,8 @@ class Expressions:
                 return self.compare(node)
             case checked.Member(element=element, set=set_):
                 return self.member(element, set_, "in")
-            case checked.Includes(set=set_, quorum=quorum):
-                return self.includes(set_, quorum)
+            case checked.Includes():
+                return self.includes(node)
             case checked.InState(state=state):
                 text = f"self.state is {self.names.state(self.role, state)}"
                 return Code(text, Strength.COMPARE)
@@ -201,6 +206,7 @@ class Expressions:
                 else:
                     callee = self.names.function(function_)
                     arguments += [self.cluster] if needs_cluster(function_) else []
+                arguments += ["now"] if needs_now(function_.body) else []
                 return Code(f"{callee}({', '.join(arguments)})")
             case checked.Conditional():
                 then, condition = self.operand(node.then), self.operand(node.condition)
@@ -268,6 +274,12 @@ class Expressions:
                 | checked.Recalled()
                 | checked.CallDefinition()
                 | checked.Survives()
+                | checked.Pending()
+                | checked.Ahead()
+                | checked.PendingSum()
+                | checked.Deadline()
+                | checked.Operation()
+                | checked.QuorumOf()
             ):
                 raise AssertionError(f"{type(node).__name__} is not code")
             case _:
@@ -425,17 +437,18 @@ class Expressions:
 
     def lookup(self, node: checked.Lookup) -> Code:
         """Return a read of a map's entry; it makes no entry where there is none."""
-        if not isinstance(_root(node), checked.Read):
+        root = _root(node)
+        if isinstance(root, checked.Read) and self.names.is_applied(root.variable):
+            given = _keys(node)
+            key = self.texts(given) if len(given) == 1 else f"({self.texts(given)})"
+            return Code(f"{self.cluster}.{self.names.shared(root.variable)}_of({key})")
+        if not _is_stored(root):
             absent = self.absent(node.map.type)
             rest = "" if absent == "None" else f", {absent}"
             return Code(f"{self.code(node.map).atom}.get({self.text(node.key)}{rest})")
-        keys: list[str] = []
-        map_: checked.Expression = node
-        while isinstance(map_, checked.Lookup):
-            keys.append(self.text(map_.key))
-            map_ = map_.map
-        assert isinstance(map_, checked.Read)
-        return self.stored(self.read(map_.variable, keys[::-1], self.variable(map_)), node.type)
+        assert isinstance(root, checked.Read)
+        keys = [self.text(key) for key in _keys(node)]
+        return self.stored(self.read(root.variable, keys, self.variable(root)), node.type)
 
     def read(self, variable: checked.Variable, keys: Sequence[str], text: str = "") -> str:
         """Return a variable's value at `keys`; `text` is the variable, by default of `self`."""
@@ -555,12 +568,21 @@ class Expressions:
 
     # --- quorums ---
 
-    def includes(self, set_: checked.Expression, quorum: QuorumType) -> Code:
-        """Return the threshold of a quorum for the size of a set."""
-        return self.threshold(self.quorums[quorum.name].threshold, f"len({self.text(set_)})")
+    def includes(self, node: checked.Includes) -> Code:
+        """Return the threshold of a quorum for the size of a set, or of its part in a base."""
+        threshold = self.quorums[node.quorum.name].threshold
+        if node.base is None:
+            return self.threshold(threshold, f"len({self.text(node.set)})")
+        total = checked.Size(node.base, node.span)
+        relative = rewritten(threshold, lambda n: total if is_total(n, node.quorum) else n)
+        return self.threshold(
+            relative, f"len({self.code(node.set).atom} & {self.code(node.base).atom})"
+        )
 
     def threshold(self, node: checked.Expression, size: str) -> Code:
         """Return a threshold or a part of it; `size` is the text for the size."""
+        if isinstance(node, checked.Size):
+            return self.code(node)
         assert isinstance(node, checked.Number | checked.OfNumbers)
         match node:
             case checked.IntValue(value=value):
@@ -613,20 +635,6 @@ class Expressions:
                 return Code(f"not {inner}", Strength.NOT)
 
 
-def needs_cluster(function: checked.Function) -> bool:
-    """Whether a top-level function reads parameters or which nodes there are."""
-    kinds = (checked.IntName, checked.SingleNode, checked.OwnerOf, checked.Includes, checked.Every)
-    return any(
-        isinstance(node, kinds)
-        or (
-            isinstance(node, checked.Range)
-            and node.domain is None
-            and isinstance(node.binding.type, RoleType)
-        )
-        for node in checked.walk(function.body)
-    )
-
-
 def _operation(operator: str, left: Code, right: Code) -> Code:
     level = Strength.ADD if operator in ("+", "-") else Strength.MULTIPLY
     return Code(f"{_at_least(left, level)} {operator} {right.above(level)}", level)
@@ -640,45 +648,18 @@ def _at_least(code: Code, strength: Strength) -> str:
     return code.text if code.strength >= strength else f"({code.text})"
 
 
-def is_constant(node: checked.Expression) -> bool:
-    """Whether the value of `node` is written in it."""
-    match node:
-        case (
-            checked.EnumValue()
-            | checked.Zero()
-            | checked.BoolValue()
-            | checked.NoneValue()
-            | checked.IntValue()
-        ):
-            return True
-        case checked.SomeValue(content=content):
-            return is_constant(content)
-        case checked.TupleValue(parts=parts) | checked.ListValue(elements=parts):
-            return all(is_constant(part) for part in parts)
-        case checked.Arithmetic(left=left, right=right):
-            return is_constant(left) and is_constant(right)
-        case _:
-            return False
-
-
-def is_simple(node: checked.Expression) -> bool:
-    """Whether an expression is a name or an attribute: cheap to write, and narrowed by a test."""
-    match node:
-        case checked.Local() | checked.Read():
-            return True
-        case checked.FieldOf(subject=subject) | checked.Content(subject=subject):
-            return is_simple(subject)
-        case checked.Element(index=checked.IntValue(value=index)):
-            return index >= 0 and is_simple(node.list)
-        case checked.Element():
-            return node.from_end > 0 and is_simple(node.list)
-        case _:
-            return False
-
-
 def ranges(node: Generator) -> tuple[checked.Range, ...]:
     """Return the `for` clauses of a generator."""
     return (node.each,) if isinstance(node, checked.ListOf | checked.MapOf) else node.ranges
+
+
+def _is_stored(node: checked.Expression) -> bool:
+    return isinstance(node, checked.Read) and node.node is not None
+
+
+def _keys(node: checked.Expression) -> list[checked.Expression]:
+    """Return the keys of a chain of lookups."""
+    return [*_keys(node.map), node.key] if isinstance(node, checked.Lookup) else []
 
 
 def _root(node: checked.Expression) -> checked.Expression:

@@ -16,6 +16,7 @@ from accordant.emit.scopes import Names
 from accordant.emit.simplify import executable
 from accordant.emit.statements import Body
 from accordant.emit.text import comment, comments, docstring, source_line
+from accordant.emit.traits import needs_now
 from accordant.emit.wrap import wrap
 
 
@@ -42,6 +43,10 @@ class HandlerWriter:
         """Whether a handler asks the application."""
         return any(isinstance(node, checked.AskValue) for node in checked.walk(handler))
 
+    def reads_clock(self, handler: checked.Handler) -> bool:
+        """Whether the method of a handler takes `now`."""
+        return needs_now((handler.guard, executable(handler.body)))
+
     def expressions(self) -> Expressions:
         """Return a writer of expressions, with no local names yet."""
         return Expressions(
@@ -64,6 +69,8 @@ class HandlerWriter:
         parameters = ["self", *self.event_parameters(handler, body)]
         if self.asks(handler):
             parameters.append("answers: Answers")
+        if self.reads_clock(handler):
+            parameters.append("now: int")
         if handler.state is not None:
             state = self.names.state(self.role.type, handler.state)
             body.lines.guard(f"self.state is not {state}")

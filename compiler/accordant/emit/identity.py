@@ -35,12 +35,14 @@ IGNORED: Final[dict[type, tuple[str, ...]]] = {
         *("facts", "ghosts", "properties", "scenarios", "assumptions"),  # for the proof only
         *("enums", "opaques", "ordereds", "records", "unions"),  # count where used
         *("quorums", "definitions"),  # likewise
+        *("objects", "linearizables"),  # for the proof only
+        "network",  # counts in each message
     ),
     # Local names.
     checked.Binding: ("name", "number"),
     checked.Handler: ("name",),
     checked.MessageEvent: ("sender_named",),
-    # Timing: safety is proved for timers that fire at any time.
+    # Timing: safety is proved for timers that fire at any time, unless there are clocks.
     checked.Timer: ("delay",),
     checked.Arm: ("if_idle",),
     # Derived from the handlers. No step depends on whether an output is volatile.
@@ -51,7 +53,10 @@ IGNORED: Final[dict[type, tuple[str, ...]]] = {
 """The fields that do not count, besides `span` and `doc`."""
 
 UNORDERED: Final[dict[type, tuple[str, ...]]] = {
-    checked.Protocol: ("requests", "outputs", "questions", "parameters", "roles", "byzantine"),
+    checked.Protocol: (
+        *("requests", "outputs", "questions", "parameters", "roles", "byzantine"),
+        "constants",
+    ),
     checked.Role: ("variables", "timers", "states"),
 }
 """The fields whose order does not count. That of messages does: it numbers them on the wire."""
@@ -104,7 +109,7 @@ def _code(block: Sequence[checked.Statement]) -> tuple[checked.Statement, ...]:
         match statement:
             case checked.Assign(ghost=True) | checked.Clear(ghost=True):
                 continue
-            case checked.Assume() | checked.Assert(executable=False):
+            case checked.Assume() | checked.Assert(executable=False) | checked.Linearize():
                 continue
             case checked.Let(pattern=pattern):
                 if used.isdisjoint(b.number for b in bindings(pattern)) and not _asks(statement):
@@ -149,6 +154,7 @@ class _Writer:
 
     def __init__(self, protocol: checked.Protocol) -> None:
         self._thresholds = {quorum.type: quorum.threshold for quorum in protocol.quorums}
+        self._timed = protocol.clocks is not None
         self._given_up = given_up(protocol)
         self._pausing = {role.type for role in protocol.roles if durability(protocol, role).whole}
         self._names = build_names(protocol)
@@ -190,7 +196,11 @@ class _Writer:
         Stored values name their Python class, and where two names collide, the order of
         declarations decides which class gets which.
         """
+        if self._timed and isinstance(node, checked.Timer):
+            yield "earliest", node.delay[0]
         match node:
+            case checked.Arm() if self._timed:
+                yield "if_idle", node.if_idle
             case checked.Binding():
                 yield "index", self._numbers.setdefault(node.number, len(self._numbers))
             case QuorumType():

@@ -21,7 +21,7 @@ from accordant.check.types import (
     UnionType,
 )
 from accordant.diagnostics import Span
-from accordant.emit import lists, types, values
+from accordant.emit import driver, lists, shared, types, values
 from accordant.emit.assumptions import assumptions
 from accordant.emit.claims import assuming, claims
 from accordant.emit.constants import broken_assumptions
@@ -46,7 +46,7 @@ from accordant.syntax import digest
 
 _IMPORTS = {
     "collections.abc": ("Hashable", "Iterable", "Mapping"),
-    "dataclasses": ("dataclass",),
+    "dataclasses": ("KW_ONLY", "dataclass"),
     "typing": ("ClassVar", "Final", "NamedTuple", "Never", "TypeAlias", "cast"),
 }
 _PRIVATE_IMPORTS = {"collections.abc": "Callable", "typing": "TypeVar"}
@@ -95,13 +95,19 @@ class ModuleWriter:
         body += self.helpers(set(_WORD.findall("\n".join(body))))
         body += ["", "", *self.tables()]
         text = "\n".join(body) + "\n"
-        head = [*self.header(), "", *self.pragmas(text), *_imports(text), ""]
+        head = [
+            *self.header(),
+            "",
+            *self.pragmas(text),
+            *_imports(text, bool(self.protocol.constants)),
+            "",
+        ]
         return "\n".join(head) + "\n" + text
 
     def helpers(self, used: set[str]) -> list[str]:
         """Return the helpers among the `used` words, and those that they use."""
         helpers = {"_DurableSets": SETS_HELPER, "_check_opaque": OPAQUE_HELPER}
-        helpers |= lists.HELPERS | values.HELPERS
+        helpers |= shared.HELPERS | lists.HELPERS | values.HELPERS
         if order := order_helper(self.protocol):
             helpers = {name: h.replace("key=repr", "key=_order") for name, h in helpers.items()}
             helpers["_order"] = order
@@ -126,7 +132,7 @@ class ModuleWriter:
             origin += (
                 f"\nThe proof takes it that what the spec assumes is so: see its line {listed}."
             )
-        return docstring(f"{title}\n\n{origin}")
+        return docstring(f"{title}\n\n{driver.requirements(self.protocol, self.names)}{origin}")
 
     def pragmas(self, text: str) -> list[str]:
         """Return what the linters are told, where a spec is allowed more than they are."""
@@ -327,7 +333,10 @@ class ModuleWriter:
             if parameter.doc is not None and has_doc(parameter.doc):
                 lines += comments(parameter.doc, "    ")
             lines += wrap(f"{self.names.parameter(parameter.name)}: int", 4)
-        return lines + assumptions(self.protocol, self.names)
+        lines += shared.fields(self.protocol, self.names)
+        lines += assumptions(self.protocol, self.names)
+        lines += shared.conversions(self.protocol, self.names)
+        return lines + shared.methods(self.protocol, self.names)
 
     def answers(self) -> list[str]:
         """Return a function for each question that takes its answer from those given."""
@@ -424,7 +433,7 @@ class ModuleWriter:
             lines += _name_set("PAUSES", pausing)
         if volatile := [output.name for output in protocol.outputs if output.volatile]:
             lines += _name_set("VOLATILE_OUTPUTS", volatile)
-        lines += self.traffic() + type_table(protocol, names)
+        lines += self.traffic() + driver.tables(protocol, names) + type_table(protocol, names)
         return [*lines, *(self.faults() if protocol.byzantine else [])]
 
     def traffic(self) -> list[str]:
@@ -471,9 +480,9 @@ def _union(name: str, members: list[str]) -> list[str]:
     return lines + wrap(f"{name}: TypeAlias = {' | '.join(members) or 'Never'}", 0)
 
 
-def _imports(text: str) -> Iterator[str]:
-    """Yield the imports of what a module uses."""
-    used = set(_WORD.findall(text))
+def _imports(text: str, keywords: bool) -> Iterator[str]:
+    """Yield the imports of what a module uses; without `keywords`, `KW_ONLY` is a spec's name."""
+    used = set(_WORD.findall(text)) - (set() if keywords else {"KW_ONLY"})
     yield "from __future__ import annotations"
     yield ""
     if "enum" in used:

@@ -191,23 +191,29 @@ class RoleWriter:
 
     # --- dispatch ---
 
-    def method(self, signature: str, doc: str, body: Lines) -> list[str]:
-        """Return a method."""
-        return [*wrap(f"def {signature}:", 4), *docstring(doc, " " * 8), *rendered(body, 8)]
+    def method(self, name: str, parameters: str, doc: str, body: Lines) -> list[str]:
+        """Return a method for events; `parameters` are those that describe the event."""
+        clock = "" if self.protocol.clocks is None else ", *, now: int"
+        head = (
+            f"def {name}(self{parameters}, answers: Answers = NO_ANSWERS{clock}) -> Effects | None:"
+        )
+        return [*wrap(head, 4), *docstring(doc, " " * 8), *rendered(body, 8)]
 
     def step(self) -> list[str]:
         """Return `step`, which takes any event."""
         body = Lines()
+        rest = "answers" if self.protocol.clocks is None else "answers, now=now"
         for event, call in (
-            ("Delivered", "self.deliver(event.message, event.sender, answers)"),
-            ("Requested", "self.request(event.request, answers)"),
-            ("TimedOut", "self.timeout(event.timer, answers)"),
-            ("Started", "self.start(answers)"),
+            ("Delivered", f"self.deliver(event.message, event.sender, {rest})"),
+            ("Requested", f"self.request(event.request, {rest})"),
+            ("TimedOut", f"self.timeout(event.timer, {rest})"),
+            ("Started", f"self.start({rest})"),
         ):
             body.guard(f"isinstance(event, {event})", call)
-        body.add("return self.recover(answers)")
+        body.add(f"return self.recover({rest})")
         return self.method(
-            "step(self, event: Event, answers: Answers = NO_ANSWERS) -> Effects | None",
+            "step",
+            ", event: Event",
             "Take one step; None if the event is ignored as things are, and nothing has changed.",
             body,
         )
@@ -222,8 +228,8 @@ class RoleWriter:
                 by_class.setdefault(class_, []).append(self.call(handler, "message, sender"))
         self.by_class("message", by_class, body)
         return self.method(
-            "deliver(self, message: Message, sender: NodeId, answers: Answers = NO_ANSWERS)"
-            " -> Effects | None",
+            "deliver",
+            ", message: Message, sender: NodeId",
             "Take the step for a message.",
             body,
         )
@@ -238,7 +244,8 @@ class RoleWriter:
                 by_class.setdefault(class_, []).append(self.call(handler, "request"))
         self.by_class("request", by_class, body)
         return self.method(
-            "request(self, request: Request, answers: Answers = NO_ANSWERS) -> Effects | None",
+            "request",
+            ", request: Request",
             "Take the step for a client's request.",
             body,
         )
@@ -253,7 +260,8 @@ class RoleWriter:
                 by_class.setdefault(class_, []).append(self.call(handler, "timer"))
         self.by_class("timer", by_class, body)
         return self.method(
-            "timeout(self, timer: Timer, answers: Answers = NO_ANSWERS) -> Effects | None",
+            "timeout",
+            ", timer: Timer",
             "Take the step for a timer that has run out.",
             body,
         )
@@ -272,15 +280,15 @@ class RoleWriter:
         body = Lines()
         handlers = [handler for handler in self.role.handlers if isinstance(handler.event, event)]
         self.first_enabled([self.call(handler, "") for handler in handlers], body)
-        return self.method(
-            f"{name}(self, answers: Answers = NO_ANSWERS) -> Effects | None", doc, body
-        )
+        return self.method(name, "", doc, body)
 
     def call(self, handler: checked.Handler, arguments: str) -> str:
         """Return the call of a handler."""
         given = [arguments] if arguments else []
         if self.handlers.asks(handler):
             given.append("answers")
+        if self.handlers.reads_clock(handler):
+            given.append("now")
         return f"self.{self.names.handler(self.role.type, handler.name)}({', '.join(given)})"
 
     def by_class(self, subject: str, calls: dict[str, list[str]], body: Lines) -> None:

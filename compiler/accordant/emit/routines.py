@@ -7,7 +7,6 @@ from accordant.emit import names as python_names
 from accordant.emit import types
 from accordant.emit.copies import without_copies
 from accordant.emit.effects import durability
-from accordant.emit.expressions import needs_cluster
 from accordant.emit.frame import Frame, Lines
 from accordant.emit.handlers import HandlerWriter, rendered
 from accordant.emit.names import Scope
@@ -15,6 +14,7 @@ from accordant.emit.scopes import Names
 from accordant.emit.simplify import called, executable, walk
 from accordant.emit.statements import Body
 from accordant.emit.text import comment, declared_at, docstring
+from accordant.emit.traits import needs_cluster, needs_now
 from accordant.emit.wrap import wrap
 
 
@@ -49,6 +49,7 @@ def _function(writer: HandlerWriter, function: checked.Function) -> list[str]:
         parameters += ["cluster: Cluster"] if needs_cluster(function) else []
     else:
         name, parameters = names.routine(function.role, function.name), ["self", *parameters]
+    parameters += ["now: int"] if needs_now(function.body) else []
     frame.name_elements(nodes)
     frame.lines.add(f"return {expressions.fixed(value).text}")
     head = f"def {name}({', '.join(parameters)}) -> {types.fixed(value.type, names)}:"
@@ -62,6 +63,7 @@ def _procedure(writer: HandlerWriter, procedure: checked.Procedure) -> list[str]
     body = Body(writer.expressions(), scope, kept, None, statements)
     parameters = ["self", *_parameters(body, procedure)]
     parameters += [f"{name}: {name.capitalize()}" for name in kept.lists(statements)]
+    parameters += ["now: int"] if needs_now(executable(procedure.body)) else []
     name = writer.names.routine(writer.role.type, procedure.name)
     head = f"def {name}({', '.join(parameters)}) -> None:"
     return _definition(writer, procedure, head, body.write_procedure(), 4)

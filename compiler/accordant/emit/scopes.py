@@ -3,11 +3,21 @@
 from __future__ import annotations
 
 import dataclasses
+import keyword
+from collections import Counter
 from dataclasses import dataclass
 
 from accordant.check import checked
 from accordant.check.suggestions import snake_case
-from accordant.check.types import EnumType, ListType, OrderedType, RecordType, RoleType, Type
+from accordant.check.types import (
+    EnumType,
+    ListType,
+    MapType,
+    OrderedType,
+    RecordType,
+    RoleType,
+    Type,
+)
 from accordant.emit import names
 from accordant.emit.names import Scope
 from accordant.emit.simplify import called, executable
@@ -90,6 +100,14 @@ class Names:
         """Return the field of `Cluster` with a parameter."""
         return self.cluster["parameter", name]
 
+    def shared(self, constant: checked.Variable) -> str:
+        """Return the field of `Cluster` with a shared constant."""
+        return self.cluster["shared", constant.name]
+
+    def is_applied(self, variable: checked.Variable) -> bool:
+        """Whether a variable is a shared function, which the method `<field>_of` applies."""
+        return variable.role is None and ("method", variable.name) in self.cluster.given
+
     def variable(self, role: RoleType, name: str) -> str:
         """Return the attribute of a role's variable."""
         return self.nodes[role.name]["variable", name]
@@ -121,6 +139,10 @@ def build_names(protocol: checked.Protocol) -> Names:
     code = checked.walk((protocol.roles, protocol.assumptions))
     if any(isinstance(node, ListType | checked.Interval) for node in code):
         module.give(("builtin", "range"), "range")
+    if protocol.clocks is not None:
+        module.give(("builtin", "now"), "now")
+    if protocol.constants:
+        module.give(("builtin", "KW_ONLY"), "KW_ONLY")
     members: dict[str, Scope] = {}
     _name_types(protocol, module, members)
     signatures: tuple[checked.Message | checked.Request | checked.Output, ...]
@@ -150,6 +172,7 @@ def build_names(protocol: checked.Protocol) -> Names:
         cluster.give(("role", role.type.name), snake_case(role.type.name))
     for parameter in protocol.parameters:
         cluster.give(("parameter", parameter.name), parameter.name)
+    _name_shared(protocol, module, cluster)
     fields = {
         module["type", record.name]: _fields(module, tuple(name for name, _ in record.fields))
         for record in protocol.records
@@ -174,6 +197,30 @@ def build_names(protocol: checked.Protocol) -> Names:
             hides = names.identifier(name) in _globals(module)  # in the class's annotations
             nodes[owner].give(("routine", name), f"{name}_" if hides else name)
     return Names(module, identities, cluster, members, fields, nodes, cases)
+
+
+def _name_shared(protocol: checked.Protocol, module: Scope, cluster: Scope) -> None:
+    """Name the shared constants. A map is a function, unless code uses it as a whole."""
+    if not protocol.constants:
+        return
+    handlers = (handler for role in protocol.roles for handler in role.handlers)
+    code = tuple((handler.guard, executable(handler.body)) for handler in handlers)
+    initial = tuple(v.initial for r in protocol.roles for v in r.variables if v.kind != "ghost")
+    whole: Counter[str] = Counter()  # expressions that are maps, less those that are indexed
+    for node in checked.walk((code, initial, protocol.assumptions)):
+        root = node
+        while isinstance(root, checked.Lookup):
+            root = root.map
+        if isinstance(node, checked.Read | checked.Lookup) and isinstance(root, checked.Read):
+            count = isinstance(node.type, MapType) - isinstance(node, checked.Lookup)
+            whole[root.variable.name] += count if root.node is None else 0
+    for constant in protocol.constants:
+        name, taken = names.identifier(constant.name), cluster.taken | _globals(module)
+        while name in taken or f"{name}_of" in taken or keyword.iskeyword(name):
+            name += "_"
+        cluster.give(("shared", constant.name), name)
+        if isinstance(constant.type, MapType) and not whole[constant.name]:
+            cluster.give(("method", constant.name), f"{name}_of")
 
 
 def _computes_sums(protocol: checked.Protocol) -> bool:

@@ -28,7 +28,7 @@ def executable(statements: Statements) -> Statements:
             case checked.Assert(executable=is_code):
                 if is_code:
                     kept.append(statement)
-            case checked.Assume():
+            case checked.Assume() | checked.Linearize():
                 pass
             case checked.If():
                 kept.extend(_if(statement))

@@ -23,14 +23,23 @@ from accordant.check.walk import all_statements, bindings
 from accordant.emit import types
 from accordant.emit.conditions import Conditions
 from accordant.emit.effects import Durability, Place, fits_literal, is_effect, with_stable_keys
-from accordant.emit.expressions import Code, Expressions, is_simple
+from accordant.emit.expressions import Code, Expressions
 from accordant.emit.frame import Lines
 from accordant.emit.lists import holds_lists
 from accordant.emit.names import Scope
 from accordant.emit.sets import holds_sets, in_order
-from accordant.emit.simplify import Statements, asks, conjuncts, expressions_in, locals_in, walk
+from accordant.emit.simplify import (
+    Statements,
+    asks,
+    conjuncts,
+    executable,
+    expressions_in,
+    locals_in,
+    walk,
+)
 from accordant.emit.strength import Strength
 from accordant.emit.text import literal
+from accordant.emit.traits import is_simple, needs_now
 from accordant.emit.values import thawed
 
 
@@ -231,6 +240,7 @@ class Body(Conditions):
                 | checked.Require()
                 | checked.Assert()
                 | checked.Assume()
+                | checked.Linearize()
             ):
                 raise AssertionError(f"{type(statement).__name__} is not an effect")
             case _:
@@ -268,6 +278,7 @@ class Body(Conditions):
             case checked.Perform(procedure=procedure):
                 arguments = [self.expressions.fixed(one).text for one in statement.arguments]
                 arguments += self.durability.lists(statement.body)
+                arguments += ["now"] if needs_now(executable(procedure.body)) else []
                 name = self.names.routine(self.expressions.role, procedure.name)
                 self.lines.add(f"self.{name}({', '.join(arguments)})")
             case checked.Clear():
@@ -290,6 +301,8 @@ class Body(Conditions):
             case checked.Assert(condition=condition):
                 for part in conjuncts(condition):
                     self.lines.add(f"assert {self.expressions.text(part)}")
+            case checked.Linearize():
+                pass  # a ghost statement
             case checked.Assume():
                 pass  # the environment's business; a comment at the handler says so
             case (

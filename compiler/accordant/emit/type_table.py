@@ -8,6 +8,7 @@ from typing import assert_never
 from accordant.check import checked
 from accordant.check import types as t
 from accordant.emit.scopes import Names
+from accordant.emit.shared import signature
 from accordant.emit.text import literal
 from accordant.emit.wrap import wrap
 
@@ -54,7 +55,16 @@ def _entries(protocol: checked.Protocol, names: Names) -> Iterator[tuple[str, st
     for question in protocol.questions:
         class_, answer = names.question(question), _type(question.result, names)
         yield class_, entry("question", class_, ((f.name, f.type) for f in question.fields), answer)
+    if protocol.constants:
+        constants = ((names.shared(c), _shared(c, names)) for c in protocol.constants)
+        yield "Cluster", _form("cluster", _dict(constants))
     yield from ((names.role(role.type), _role(role, names)) for role in protocol.roles)
+
+
+def _shared(constant: checked.Variable, names: Names) -> str:
+    arguments, result = signature(constant, names)
+    parts = [_type(type_, names) for type_ in (*arguments, result)]
+    return _form("function", *parts) if arguments else parts[0]
 
 
 def _role(role: checked.Role, names: Names) -> str:

@@ -1,0 +1,77 @@
+"""What a module requires of its driver: links, clocks and shared constants."""
+
+from __future__ import annotations
+
+import textwrap
+from collections import defaultdict
+from collections.abc import Iterator
+
+from accordant.check import checked
+from accordant.emit.scopes import Names
+from accordant.emit.text import WIDTH, literal
+from accordant.emit.wrap import wrap
+
+_ORDERS = {
+    "at most once": "each send is delivered at most once",
+    "fifo": (
+        "between two nodes, they are delivered once, in the order sent and without gaps, "
+        "also across crashes"
+    ),
+}
+
+
+def requirements(protocol: checked.Protocol, names: Names) -> str:
+    """Return the paragraph of the module's docstring; empty if the defaults suffice."""
+    items = [
+        textwrap.fill(item, WIDTH, initial_indent="- ", subsequent_indent="  ")
+        for item in _requirements(protocol, names)
+    ]
+    return "\n".join(["A driver must provide:", *items, "", ""]) if items else ""
+
+
+def _requirements(protocol: checked.Protocol, names: Names) -> Iterator[str]:
+    promises = defaultdict[str, list[str]](list)
+    for message in protocol.messages:
+        if message.order != "any":
+            promises[_ORDERS[message.order]].append(message.name)
+        if message.reliable:
+            promises["each send to a node that stays up is eventually delivered"].append(
+                message.name
+            )
+    for promise, messages in promises.items():
+        yield f"Links for {', '.join(messages)}: {promise}."
+    if protocol.clocks is not None:
+        numerator, denominator = protocol.clocks.drift
+        drift = f"by at most {numerator}/{denominator}" if numerator else "not at all"
+        yield (
+            "`now` with each event: the node's clock in milliseconds. It is never negative, runs "
+            f"on through restarts, and its rate differs from real time {drift}."
+        )
+        yield "Timers that fire only while armed, and not before `now` at arming plus `low`."
+    if protocol.constants:
+        fields = ", ".join(f"`{names.shared(constant)}`" for constant in protocol.constants)
+        yield f"The same {fields} in the `Cluster` of every node."
+
+
+def tables(protocol: checked.Protocol, names: Names) -> list[str]:
+    """Return the tables that state the same to the runtime."""
+
+    def table(name: str, annotation: str, value: str) -> list[str]:
+        while name in names.globals:  # the spec's class keeps its name
+            name += "_"
+        return wrap(f"{name}: Final[{annotation}] = {value}", 0)
+
+    lines: list[str] = []
+    links = ", ".join(
+        f"{literal(message.name)}: ({literal(message.order)}, {message.reliable})"
+        for message in protocol.messages
+        if message.order != "any" or message.reliable
+    )
+    if links:
+        lines += table("LINKS", "Mapping[str, tuple[str, bool]]", f"{{{links}}}")
+    if protocol.clocks is not None:
+        lines += table("CLOCK_DRIFT", "tuple[int, int]", str(protocol.clocks.drift))
+    if protocol.constants:
+        pairs = (f"{literal(c.name)}: {literal(names.shared(c))}" for c in protocol.constants)
+        lines += table("SHARED_CONSTANTS", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")
+    return lines
