@@ -184,6 +184,15 @@ def test_the_pins_cover_every_kind_of_node():
     kinds = {kind.__name__ for union in unions for kind in get_args(union)}
     never_code = {"Assume", "CallDefinition", "Comprehension", "InPhase", "IsFaulty"}
     never_code |= {"Quantified", "Recalled", "Sent", "Survives"}
+    never_code |= {
+        "Ahead",
+        "Deadline",
+        "Linearize",
+        "Operation",
+        "Pending",
+        "PendingSum",
+        "QuorumOf",
+    }
     never_code |= {"Call", "Perform"}  # these count as what they expand to
     assert kinds - set(re.findall(r"(\w+)\(", text)) == never_code
 
