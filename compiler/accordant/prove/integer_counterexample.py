@@ -13,6 +13,7 @@ from accordant.deadline import Deadline, OutOfTime
 from accordant.model.system import Property
 from accordant.model.term import Term
 from accordant.modelcheck.bmc.sat import Literal
+from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
 from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling
 from accordant.modelcheck.replay import ReplayError, take
 from accordant.verdict import Counterexample, Obligation
@@ -52,6 +53,7 @@ class IntegerQuestion:
         circuit, first = unrolling.circuit, unrolling.first
         if self._obligation.action is None:
             with suppress(OutOfTime):
+                round_clocks(unrolling, (), kept, deadline)
                 circuit.shrink(kept, first.unknowns, deadline)
             return Counterexample(first.solution(), None, None)
         layer, unrolling.deadline = unrolling.layer(0), deadline
@@ -64,6 +66,7 @@ class IntegerQuestion:
                 for row, cell in first.free_cells(symbol).items()
             ]
             circuit.prefer(kept, wishes, deadline)
+            round_clocks(unrolling, (layer,), kept, deadline)
             circuit.shrink(kept, (*layer.unknowns(), *first.unknowns), deadline)
         before, proposed = first.solution(), layer.step()
         taken = None if proposed is None else take(first.model, before, proposed)

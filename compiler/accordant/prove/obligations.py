@@ -138,6 +138,8 @@ def obligations(
     axioms = tuple(
         hypothesis(axiom.name, axiom.formula, enums) for axiom in (*encoded.axioms, *facts, *totals)
     )
+    if model.clocks is not None:  # true in every reachable state, whatever the handlers do
+        axioms += tuple(hypothesis(*named, enums) for named in model.clocks.invariants())
     properties = tuple(hypothesis(p.name, p.formula, enums) for p in encoded.properties)
     symbols = {p.name: symbols_of(p.formula) for p in encoded.properties}
     lifted = {p.name: lift_conditionals(_apart(p.formula)) for p in encoded.properties}

@@ -72,7 +72,7 @@ class SymbolicGrounder(CellGrounder):
         self.unknowns: list[Node] = []
         self._stored: dict[Symbol, dict[PlaceRow, Cell]] = {}  # free cells that involve integers
         self._defaults: dict[Symbol, dict[PlaceRow, Cell]] = {}  # of rigid keyed functions
-        self._arbitrary = False
+        self.is_arbitrary = False
         given = dict(scope.parameters)
         rigid = [s for s in model.symbols if not s.mutable and self.is_computed(s)]
         for symbol in rigid:
@@ -111,7 +111,7 @@ class SymbolicGrounder(CellGrounder):
     def arbitrary(self) -> Self:
         """Return any state in which each symbol differs from its initial value at few integers."""
         state, initial = self.alike(), self.initial()
-        state._arbitrary = True
+        state.is_arbitrary = True
         mutable = [symbol for symbol in self.model.symbols if symbol.mutable]
         finite = [symbol for symbol in mutable if not self.is_computed(symbol)]
         for symbol in mutable:
@@ -127,6 +127,8 @@ class SymbolicGrounder(CellGrounder):
         shapes += [
             formula for formula in paddings if any(map(self.is_computed, symbols_of(formula)))
         ]
+        if self.model.clocks is not None:
+            shapes += (formula for _, formula in self.model.clocks.invariants())
         self.circuit.require([state.closed(formula)] for formula in shapes)
         return state
 
@@ -240,7 +242,7 @@ class SymbolicGrounder(CellGrounder):
         for symbol in (s for s in self.model.symbols if not s.mutable):
             read(symbol, dict(self._entries(symbol, self._defaults.get(symbol, {}), True)))
         initial = initial_structure(self.model, Structure(carriers, relations, functions))
-        if not self._arbitrary:
+        if not self.is_arbitrary:
             return initial
         for symbol in (s for s in self.model.symbols if s.mutable):
             read(symbol, initial.functions.get(symbol, {}))

@@ -18,6 +18,7 @@ from accordant.deadline import Deadline, OutOfTime
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Model
 from accordant.modelcheck.bmc.sat import Literal
+from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
 from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, with_free_parameters
 from accordant.modelcheck.replay import ReplayError, replay, violations
 from accordant.modelcheck.scope import Scope
@@ -174,6 +175,8 @@ class SymbolicSearch:
             step = layer.step()
             kept.append(-layer.active if step is None else layer.fires[step.action.name])
         unknowns = [*unrolling.first.unknowns, *(n for layer in layers for n in layer.unknowns())]
+        with suppress(OutOfTime):
+            round_clocks(unrolling, layers, kept, Deadline(_SIMPLER_SECONDS))
         with suppress(OutOfTime):
             circuit.shrink(kept, unknowns, Deadline(_SIMPLER_SECONDS))
         start = unrolling.first.solution()

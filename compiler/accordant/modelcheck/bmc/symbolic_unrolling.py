@@ -23,6 +23,7 @@ from accordant.model.system import (
     Quantity,
     Received,
     Requested,
+    Ticked,
     TimedOut,
     Update,
     quantities,
@@ -113,6 +114,13 @@ class Layer:
                 cells = self._arguments[action.name].items()
                 return Step(action, {v: ground.element(v.sort, cell) for v, cell in cells})
         return None
+
+    def tick(self) -> Node | None:
+        """Return the nanoseconds that pass, if the step of the last solution is a tick."""
+        step = self.step()
+        if step is None or not isinstance(step.action.trigger, Ticked):
+            return None
+        return plain(self._arguments[step.action.name][step.action.trigger.amount])
 
     def unknowns(self) -> list[Node]:
         """Return the integers in the parameters of the step of the last solution."""

@@ -1,0 +1,75 @@
+"""Round clock values for a solution: clocks start at 0 and ticks are whole milliseconds, if possible."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from accordant.deadline import Deadline
+from accordant.model.clocks import NANOSECONDS
+from accordant.modelcheck.bmc.sat import Literal
+from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
+from accordant.modelcheck.bmc.symbolic_collections import plain
+from accordant.modelcheck.bmc.symbolic_unrolling import Layer, SymbolicUnrolling
+
+_ROUND: Final = (1000, 100, 10, 1)
+"""Milliseconds of which a value should be a multiple, best first."""
+
+
+def round_clocks(
+    unrolling: SymbolicUnrolling, layers: Iterable[Layer], kept: list[Literal], deadline: Deadline
+) -> None:
+    """Add to `kept`, which fixes the actions of the layers, round and small clocks and ticks.
+
+    The circuit's last solution stays one of `kept`, even if this raises `OutOfTime`.
+    """
+    first, circuit = unrolling.first, unrolling.circuit
+    layout = first.model.clocks
+    if layout is None:
+        return
+    symbols = (*layout.starts, *(layout.clocks if first.is_arbitrary else ()))
+    clocks = [plain(cell) for symbol in symbols for cell in first.free_cells(symbol).values()]
+    ticks = [amount for layer in layers if (amount := layer.tick()) is not None]
+    values = [*((clock, layout.units) for clock in clocks), *((a, NANOSECONDS) for a in ticks)]
+    circuit.prefer(kept, [circuit.equal(clock, circuit.number(0)) for clock in clocks], deadline)
+    whole = [_multiple(circuit, node, unit)[1] for node, unit in values]
+    circuit.prefer(kept, whole, deadline)
+    for node, unit in values:
+        if circuit.assignment[node]:
+            _settle(circuit, kept, node, [*_grains(circuit.assignment[node], unit)], deadline)
+
+
+def _grains(value: int, unit: int) -> Iterator[int]:
+    """Yield the steps to try for a value, coarsest first."""
+    if value % unit == 0:
+        yield from (unit * milliseconds for milliseconds in _ROUND)
+    else:
+        yield from (unit // parts for parts in (10, 100, 1000))
+
+
+def _multiple(circuit: IntegerCircuit, node: Node, grain: int) -> tuple[Node, Literal]:
+    """Return a new unknown, and the literal that `node` is `grain` times it."""
+    times = circuit.unknown()
+    return times, circuit.equal(node, circuit.operation("*", times, circuit.number(grain)))
+
+
+def _settle(
+    circuit: IntegerCircuit,
+    kept: list[Literal],
+    node: Node,
+    grains: Sequence[int],
+    deadline: Deadline,
+) -> None:
+    """Fix a value at the least multiple of the first grain that is not far above its minimum."""
+    times, finest = _multiple(circuit, node, grains[-1])
+    trial = [*kept, finest]
+    if not circuit.solve(trial, deadline):
+        return
+    circuit.shrink(trial, (times,), deadline)
+    least = circuit.assignment[node]
+    for grain in grains:
+        value = -(-least // grain) * grain
+        same = circuit.equal(node, circuit.number(value))
+        if value <= 2 * least and circuit.solve([*kept, same], deadline):
+            kept.append(same)
+            return
