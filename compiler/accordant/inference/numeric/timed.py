@@ -1,0 +1,367 @@
+"""Candidate lemmas about time, of the form: within a window, these conditions are never together.
+
+The conditions are those of the other templates, equations between the values of two nodes, and that
+another node's window could end first. Window A *ends first* if its remaining time on the slowest
+clock is at most B's on the fastest: with a drift of 1 %, `101 * (A - a.now) <= 99 * (B - b.now)`.
+No tick makes that false. Further candidates bound the length of a window, and say of a window that
+a quorum has granted what holds of each grant.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import combinations, islice, product
+from typing import Final, NamedTuple, cast
+
+from accordant.deadline import Deadline
+from accordant.finite.evaluate import carrier
+from accordant.finite.structure import Row, Structure, Value
+from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
+from accordant.inference.numeric.frames import Samples, row_rank
+from accordant.inference.numeric.templates import Template
+from accordant.inference.numeric.windows import Window, has_clock, windows, within
+from accordant.model.forms import instantiate, replace
+from accordant.model.sorts import OpaqueSort
+from accordant.model.term import (
+    INT,
+    And,
+    Apply,
+    Equal,
+    Number,
+    Sort,
+    Symbol,
+    Term,
+    Truth,
+    Var,
+    arithmetic,
+    at_most,
+    conjunction,
+    disjunction,
+    exists,
+    forall,
+    free_variables,
+    implication,
+    negation,
+    subterms,
+    symbols_of,
+)
+
+_ROWS: Final = 1_500
+"""The most rows within a window, and the most outside it."""
+
+_CONDITIONS: Final = 48
+"""The most conditions of one window."""
+
+_EVIDENCE: Final = 3
+"""A clause counts only if so many rows would break it if each literal were independent of the rest."""
+
+
+class _Literal(NamedTuple):
+    """A conjunction of `parts`, for some values of the variables that are not the frame's."""
+
+    parts: tuple[Term, ...]
+    rows: int
+
+
+@dataclass(frozen=True, slots=True)
+class _Clause:
+    """Within a window, the `options` and the `literals` never hold together."""
+
+    options: tuple[_Literal, ...]
+    literals: tuple[_Literal, ...]
+    always: bool  # nor outside it
+
+
+class TimedMiner:
+    """Finds the candidates about time of a model with clocks."""
+
+    def __init__(self, samples: Samples, deadline: Deadline) -> None:
+        self.samples, self.deadline, self.templates = samples, deadline, samples.templates
+        assert self.templates.model.clocks is not None
+        self.layout = self.templates.model.clocks
+        self.windows = windows(self.templates)
+        self._frames: dict[tuple[Window, Sort | None], _Frame] = {}
+
+    def mine(self, level: int) -> list[Candidate]:
+        """Return the candidates of one level. Raises `OutOfTime`."""
+        found: list[Candidate] = []
+        for window in (window for window in self.windows if window.relied_on):
+            if level == PLAIN:
+                found += self._frame(window).lengths()
+                found += self._of_quorums(window)
+            for extra in (None, *(self._extras(window) if level == GUARDED else ())):
+                found += self._frame(window, extra).candidates(level)
+        return [candidate for candidate in found if self.templates.can_state(candidate.lemma)]
+
+    def _frame(self, window: Window, extra: Sort | None = None) -> _Frame:
+        if (window, extra) not in self._frames:
+            self._frames[window, extra] = _Frame(self, window, extra)
+        return self._frames[window, extra]
+
+    def _extras(self, window: Window) -> Iterator[Sort]:
+        """Yield the sorts of one further variable: another node that waits, or a stored value."""
+        model = self.templates.model
+        others = {v.sort for v in window.variables if v != window.node}
+        waiting = (other.node.sort for other in self.windows if not other.relied_on)
+        stored = {v.sort for t in self.templates.conditions for v in t.formals}
+        values = (d.sort for d in model.sorts_of(OpaqueSort) if d.sort in stored)
+        for sort in dict.fromkeys((*waiting, *values)):
+            if sort not in model.singles and sort not in others:
+                yield sort
+
+    def scaled(self, end: Term) -> Term:
+        """Return milliseconds in the units of exact clocks."""
+        return arithmetic("*", end, Number(self.layout.units))
+
+    def ends_first(self, window: Window, node: Term, end: Term) -> Term:
+        """Return that a window ends no later than the clock of `node` reaches `end`."""
+
+        def remaining(node: Term, end: Term, rate: int) -> Term:
+            clock = Apply(cast(Symbol, self.layout.clock_of(node.sort)), (node,))
+            return arithmetic("*", arithmetic("-", self.scaled(end), clock), Number(rate))
+
+        slow, fast = self.layout.rates
+        return at_most(remaining(window.node, window.end, fast), remaining(node, end, slow))
+
+    def _of_quorums(self, window: Window) -> Iterator[Candidate]:
+        """Yield that what holds of the sender of a grant holds of all members of some quorum."""
+        model, frame = self.templates.model, self._frame(window)
+        for member, grant, sender in dict.fromkeys(window.quorums):
+            senders = (
+                a for a in model.actions if any(s.symbol in a.changed for s in grant.source)
+            )
+            if not isinstance(sender, Var) or not any(s.symbol.is_history for s in grant.source):
+                continue
+            read = {s for action in senders for s in symbols_of(action.guard) | action.changed}
+            node, quorum = Var("member", sender.sort), Var("quorum", member.arguments[1])
+            moved = {
+                self.scaled(grant.end): self.scaled(window.end),
+                grant.node: window.node,
+                sender: node,
+            }
+            facts: list[Term] = []
+            lemma: Term | None = None
+            for clause in self._frame(grant).clauses(2):
+                parts = [replace(p, moved) for literal in clause.literals for p in literal.parts]
+                if clause.always or not all(self._is_about(p, node, window, read) for p in parts):
+                    continue
+                free = frozenset[Var]().union(*map(free_variables, parts))
+                if free & {*grant.variables} - {*window.variables}:
+                    continue
+                own = sorted(free - {node, *window.variables}, key=repr)
+                fact = forall(own, disjunction(map(negation, parts)))
+                body = implication(Apply(member, (node, quorum)), conjunction((*facts, fact)))
+                stronger = exists((quorum,), forall((node,), body))
+                if frame.implies(stronger):
+                    facts, lemma = [*facts, fact], stronger
+            if lemma is not None:
+                yield Candidate((*frame.given, *window.options, frame.inside), lemma, PLAIN)
+
+    def _is_about(self, part: Term, node: Var, window: Window, read: set[Symbol]) -> bool:
+        """Whether a formula is about the state on which `node` decides to grant a window."""
+        atoms = (
+            atom
+            for atom in subterms(replace(part, {self.scaled(window.end): Number(0)}))
+            if isinstance(atom, Apply) and atom.symbol.mutable and atom.symbol.kind != "clock"
+        )
+        return node in free_variables(part) and all(
+            atom.arguments[:1] == (node,) and (atom.symbol in read or atom.symbol.kind == "deadline")
+            for atom in atoms
+        )
+
+
+class _Frame:
+    """A window's variables, perhaps one more, and the literals over them in sampled rows."""
+
+    def __init__(self, miner: TimedMiner, window: Window, extra: Sort | None) -> None:
+        self._miner, self._window, self._samples = miner, window, miner.samples
+        self._extra = () if extra is None else (Var("other", extra),)
+        self._variables = (*window.variables, *self._extra)
+        self.given = (*window.source, *miner.templates.correct(self._variables))
+        self.inside = within(miner.layout.reading(window.node), window.end)
+        inside, outside = self._drawn()
+        self._rows = [*inside, *outside]
+        self._every, self._inside = (1 << len(self._rows)) - 1, (1 << len(inside)) - 1
+        self._options = [self._literal(option) for option in window.options]
+        self._literals: list[_Literal] = []
+        for condition in islice(self._conditions(), _CONDITIONS) if inside else ():
+            literal = self._literal(condition)
+            self._literals += (literal, _Literal((negation(condition),), self._every ^ literal.rows))
+        self._literals += (self._literal(*parts) for parts in dict.fromkeys(self._outlasted()))
+
+    # --- rows and literals --------------------------------------------------------------------
+
+    def _drawn(self) -> list[list[tuple[Structure, Row]]]:
+        """Return rows within the window, and rows outside it."""
+        function, variables = self._samples.function, self._variables
+        given, inside = function(conjunction(self.given), variables), function(self.inside, variables)
+        found: tuple[list[tuple[Structure, Row]], ...] = ([], [])
+        for state in self._samples.states:
+            self._miner.deadline.check()
+            for row in self._assignments(state):
+                if given(state, *row):
+                    found[not inside(state, *row)].append((state, row))
+        sample = self._samples.chance.sample
+        return [
+            [rows[i] for i in sorted(sample(range(len(rows)), min(_ROWS, len(rows))))]
+            for rows in found
+        ]
+
+    def _assignments(self, state: Structure) -> Iterator[Row]:
+        """Yield values of the variables, among which are all that satisfy the source."""
+        source = self._window.source
+        tables = (sorted(state.relations[atom.symbol], key=row_rank) for atom in source)
+        seen: set[Row] = set()
+        for rows in product(*tables):
+            known: dict[Term, Value] = {}
+            for atom, row in zip(source, rows, strict=True):
+                known.update(zip(atom.arguments, row, strict=True))
+            values = ((known[v],) if v in known else carrier(state, v.sort) for v in self._variables)
+            for row in product(*values):
+                if row not in seen:
+                    seen.add(row)
+                    yield row
+
+    def _literal(self, *parts: Term) -> _Literal:
+        self._miner.deadline.check()
+        whole = conjunction(parts)
+        others = sorted(free_variables(whole) - {*self._variables}, key=repr)
+        holds = self._samples.function(exists(others, whole), self._variables)
+        bits = ("01"[bool(holds(state, *row))] for state, row in reversed(self._rows))
+        return _Literal(parts, int("0" + "".join(bits), 2))
+
+    def _instances(self, templates: Iterable[Template]) -> Iterator[Term]:
+        for template in templates:
+            if not has_clock(template.term):
+                choices = ([v for v in self._variables if v.sort == f.sort] for f in template.formals)
+                yield from (template.at(row) for row in product(*choices))
+
+    def _conditions(self) -> Iterator[Term]:
+        templates = self._miner.templates
+        found = [c for c in self._instances(templates.conditions) if not isinstance(c, And | Truth)]
+        stored = (t for t in (*templates.values, *templates.quantities) if t.origin == "stored")
+        values = [t for t in self._instances(stored) if isinstance(t, Apply) and t.symbol.mutable]
+        values = [value for value in values if value.sort not in templates.model.enums]
+        ends = {part for window in self._miner.windows for part in symbols_of(window.end)}
+        values = [value for value in values if value.symbol not in ends]
+        for one, other in combinations(values, 2):
+            if one.sort == other.sort and one.arguments[:1] != other.arguments[:1]:
+                found.append(Equal(one, other))
+        fields = [v for v in self._variables if v not in free_variables(self._window.end)]
+        found += (Equal(a, b) for a, b in product(values, fields) if a.sort == b.sort == INT)
+        stated = {*self.given, *self._window.options, *map(negation, self._window.options)}
+        mirrored = set[Term]()
+        for condition in dict.fromkeys(found):
+            if condition not in stated and condition not in mirrored:
+                yield condition
+                if isinstance(condition, Equal):
+                    mirrored.add(Equal(condition.right, condition.left))
+
+    def _outlasted(self) -> Iterator[tuple[Term, ...]]:
+        """Yield, for each stored window of another node, that it may end before this one."""
+        for other in self._miner.windows:
+            if any(atom.symbol.is_history for atom in other.source):
+                continue
+            columns = {argument for atom in other.source for argument in atom.arguments}
+            choices = (
+                [
+                    *(v for v in self._variables if v.sort == own.sort != INT),
+                    *[Var(f"other {own.name}", own.sort)] * (own in columns and own != other.node),
+                ]
+                for own in other.variables
+            )
+            for row in product(*choices):
+                names: dict[Var, Term] = dict(zip(other.variables, row, strict=True))
+                node, end, *source = (
+                    instantiate(term, names) for term in (other.node, other.end, *other.source)
+                )
+                if node != self._window.node:
+                    yield *source, negation(self._miner.ends_first(self._window, node, end))
+
+    # --- candidates ---------------------------------------------------------------------------
+
+    def implies(self, formula: Term) -> bool:
+        """Whether a formula holds in all rows within the window that satisfy its options."""
+        premise = conjunction(self._window.options)
+        holds = self._samples.function(implication(premise, formula), self._variables)
+        return all(holds(state, *row) for state, row in self._rows[: self._inside.bit_count()])
+
+    def lengths(self) -> Iterator[Candidate]:
+        """Yield that the window ends at most a constant after the present."""
+        window = self._window
+        now = self._miner.layout.reading(window.node)
+        left = self._samples.function(arithmetic("-", window.end, now), self._variables)
+        longest = max((cast(int, left(state, *row)) for state, row in self._rows), default=0)
+        constants = {n + step for n in self._miner.templates.literals for step in (0, 1)}
+        tighter: tuple[Candidate, ...] = ()
+        for bound in sorted(n for n in constants if n >= longest)[:4]:
+            conclusion = at_most(window.end, arithmetic("+", now, Number(bound)))
+            tighter = (Candidate(self.given, conclusion, PLAIN, tighter),)
+            yield tighter[0]
+
+    def clauses(self, most: int) -> Iterator[_Clause]:
+        """Yield the minimal clauses with up to `most` literals besides options, shortest first."""
+        every = (*self._options, *self._literals)
+        options = range(len(self._options))
+        subsets = [some for size in range(len(options) + 1) for some in combinations(options, size)]
+        empty: list[set[int]] = []
+        possible: list[tuple[int, ...]] = [()]
+        for _ in range(most if self._inside else 0):
+            longer = [
+                (*some, last)
+                for some in possible
+                for last in range(some[-1] + 1 if some else len(options), len(every))
+            ]
+            possible = []
+            for some in longer:
+                self._miner.deadline.check()
+                rows = self._where(every[i] for i in some)
+                if rows & self._inside:
+                    possible.append(some)
+                for chosen in subsets:
+                    both = rows & self._where(every[i] for i in chosen)
+                    numbers = {*chosen, *some}
+                    if both & self._inside or any(known <= numbers for known in empty):
+                        continue
+                    if not self._where(every[i] for i in chosen) & self._inside:
+                        continue
+                    empty.append(numbers)
+                    own, literals = (tuple(every[i] for i in part) for part in (chosen, some))
+                    if self._is_evident(own, literals):
+                        yield _Clause(own, literals, not both)
+
+    def _where(self, literals: Iterable[_Literal]) -> int:
+        rows = self._every
+        for literal in literals:
+            rows &= literal.rows
+        return rows
+
+    def _is_evident(self, options: Sequence[_Literal], literals: Sequence[_Literal]) -> bool:
+        rows = self._where(options) & self._inside
+        return len(literals) == 1 or all(
+            (rows & self._where(x for x in literals if x is not one)).bit_count()
+            * (rows & one.rows).bit_count()
+            >= _EVIDENCE * rows.bit_count()
+            for one in literals
+        )
+
+    def candidates(self, level: int) -> Iterator[Candidate]:
+        """Yield the clauses of one level, each with a weaker one in case that it is not inductive."""
+        for clause in self.clauses(2 if level == PLAIN else 3):
+            parts = [part for literal in clause.literals for part in literal.parts]
+            if not {*self._extra} <= frozenset[Var]().union(*map(free_variables, parts)):
+                continue
+            if level == GUARDED and len(clause.literals) < 3 and not self._extra:
+                continue
+            symbols = [symbols_of(conjunction(literal.parts)) for literal in clause.literals]
+            if clause.always and any(one & other for one, other in combinations(symbols, 2)):
+                continue  # mostly a tautology: an option has one content
+            *premises, last = parts
+            options = [part for option in clause.options for part in option.parts]
+            timed = [self.inside] * (not clause.always or has_clock(last))
+            strong = Candidate((*self.given, *options, *timed, *premises), negation(last), level)
+            yield strong
+            weak = (*self.given, *self._window.options, self.inside, *premises)
+            if weak != strong.given:
+                yield Candidate(weak, strong.conclusion, level, (strong,))

@@ -1,0 +1,54 @@
+"""Inequalities between clocks as a spec writes them; the inverse of `lower.clock_terms`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from accordant.inference.printing.values import Unsayable
+from accordant.model.clocks import ClockLayout, is_clock, rounded
+from accordant.model.term import Apply, Arithmetic, AtMost, Ite, Number, Term
+
+
+def written_sides(layout: ClockLayout | None, atom: AtMost) -> tuple[Term, Term]:
+    """Return the sides of an inequality in milliseconds.
+
+    An inequality with the clocks of two nodes means their exact values. So one that compares two
+    rounded clocks cannot be stated, nor one that has a single exact clock.
+    """
+    if layout is None:
+        return atom.left, atom.right
+    clocks = [clock for side in (atom.left, atom.right) for clock in _clocks(side)]
+    exact = any(map(is_clock, clocks))
+    if exact != (len(set(clocks)) > 1):
+        raise Unsayable("a comparison of clocks")
+    if not exact:
+        return atom.left, atom.right
+    return _unscaled(layout, atom.left), _unscaled(layout, atom.right)
+
+
+def _clocks(term: Term) -> Iterator[Term]:
+    """Yield the exact and rounded clocks that an integer depends on linearly."""
+    if is_clock(term) or rounded(term):
+        yield term
+    elif isinstance(term, Arithmetic) and term.operator in ("+", "-", "*"):
+        yield from (*_clocks(term.left), *_clocks(term.right))
+    elif isinstance(term, Ite):
+        yield from (*_clocks(term.then), *_clocks(term.otherwise))
+
+
+def _unscaled(layout: ClockLayout, term: Term) -> Term:
+    match term:
+        case Apply(arguments=(node,)) if is_clock(term):
+            return layout.reading(node)
+        case Number(value=value) if value % layout.units == 0:
+            return Number(value // layout.units)
+        case Arithmetic(operator="*", left=left, right=right):
+            if any(map(is_clock, _clocks(left))):
+                return Arithmetic("*", _unscaled(layout, left), right)
+            if right == Number(layout.units) and not any(_clocks(left)):
+                return left
+        case Arithmetic(operator="+" | "-", left=left, right=right):
+            return Arithmetic(term.operator, _unscaled(layout, left), _unscaled(layout, right))
+        case _:
+            pass
+    raise Unsayable("a fraction of a millisecond")
