@@ -16,7 +16,7 @@ from typing import Any, assert_never
 
 from accordant.finite.bounds import contributes
 from accordant.finite.candidates import Candidates, operation_text
-from accordant.finite.counted import enough, is_counted
+from accordant.finite.counted import count_text, is_counted
 from accordant.finite.indexes import Indexes
 from accordant.finite.integers import is_keyed, lookup
 from accordant.finite.joins import (
@@ -360,10 +360,7 @@ class Program:
         if term.symbol not in self._fetched:
             name = self._fetched[term.symbol] = self._fresh("q")
             names = ", ".join(self.name(variable) for variable in found.arguments)
-            thing, all_ = self.name(found.thing), self.carrier(found.thing.sort)
-            things = f"[{thing} for {thing} in {all_} if not {self.expression(found.failing)}]"
-            relations = f"{self.relation(found.met)}, {self.relation(found.member)}"
-            call = f"{self.constant(enough)}({relations}, {things})"
+            call = count_text(self, found)
             self._functions.extend([f"def {name}({names}):", f"    return {call}"])
         arguments = ", ".join(self.expression(argument) for argument in term.arguments)
         return f"{self._fetched[term.symbol]}({arguments})"

@@ -5,17 +5,20 @@ tickets a run has dozens, and there are more sets of them than anyone can list. 
 formula asks one of two things: have enough things something in common, or is there one in each
 large enough set that has not. That is a matter of counting the things that have it. So the relation
 `met` knows how many make a quorum, and `compiled` counts where it can.
+The quorums of a set of nodes are counted in the same way (see `relative`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Protocol
 
 from accordant.finite.quorums import evaluate_condition
+from accordant.finite.relative import enough_of
 from accordant.finite.structure import Row, Value
 from accordant.model.forms import quantified
+from accordant.model.membership import base_condition
 from accordant.model.substitute import substitute
 from accordant.model.system import QuorumLayout
 from accordant.model.term import (
@@ -26,6 +29,7 @@ from accordant.model.term import (
     Not,
     Or,
     Quantified,
+    Sort,
     Symbol,
     Term,
     Var,
@@ -97,17 +101,50 @@ def enough(met: Set[Row], member: Set[Row], things: Collection[Value]) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Count:
-    """There is a quorum with no thing in it of which `failing` holds; both are in normal form."""
+    """There is a quorum with no thing in it of which `failing` holds.
+
+    With `inside` it is a quorum of the set of the things of which that holds, and `met` is the
+    relation `base`. The formulas are in normal form.
+    """
 
     met: Symbol
     member: Symbol
     thing: Var
     failing: Term
+    inside: Term | None = None
 
     @property
     def arguments(self) -> tuple[Var, ...]:
         """The free variables, in order."""
-        return tuple(sorted(free_variables(self.failing) - {self.thing}, key=lambda v: v.name))
+        free = frozenset[Var]().union(*map(free_variables, self.formulas))
+        return tuple(sorted(free - {self.thing}, key=lambda v: v.name))
+
+    @property
+    def formulas(self) -> tuple[Term, ...]:
+        """What is asked of each thing."""
+        return (self.failing,) if self.inside is None else (self.failing, self.inside)
+
+
+class _Writer(Protocol):
+    """What `count_text` needs of a `compiled.Program`."""
+
+    def name(self, variable: Var) -> str: ...
+    def constant(self, value: object) -> str: ...
+    def relation(self, symbol: Symbol) -> str: ...
+    def carrier(self, sort: Sort) -> str: ...
+    def expression(self, term: Term) -> str: ...
+
+
+def count_text(program: _Writer, found: Count) -> str:
+    """Return Python for whether a count succeeds."""
+    thing, every = program.name(found.thing), program.carrier(found.thing.sort)
+    things = f"[{thing} for {thing} in {every} if not {program.expression(found.failing)}]"
+    relations = f"{program.relation(found.met)}, {program.relation(found.member)}"
+    if found.inside is None:
+        return f"{program.constant(enough)}({relations}, {things})"
+    base = f"[{thing} for {thing} in {every} if {program.expression(found.inside)}]"
+    quorums = program.carrier(found.member.arguments[1])
+    return f"{program.constant(enough_of)}({relations}, {quorums}, {every}, {base}, {things})"
 
 
 def counted(number: int, found: Count) -> Apply:
@@ -166,6 +203,40 @@ def count(quorum: Var, met: Apply, parts: Sequence[Term]) -> tuple[Count, Term] 
     failing = disjunction(substitute(rest, {other: thing}) for other, _, rest in inside)
     rest = _with_members(conjunction(others), quorum, thing, failing)
     return None if rest is None else (Count(met.symbol, member, thing, failing), rest)
+
+
+def count_of_set(quorum: Var, parts: Sequence[Term]) -> Count | None:
+    """Return `exists quorum. parts` as a count, if they give its base and speak of all members."""
+    bases, inside = [], []
+    for part in parts:
+        base, found = _base(part, quorum), _of_all(part, quorum)
+        if base is not None:
+            bases.append(base)
+        elif found is not None and found[1].kind == "member":
+            inside.append(found)
+        else:
+            return None
+    if len(bases) != 1 or not inside:
+        return None
+    ((thing, symbol, condition),) = bases
+    failing = disjunction(substitute(rest, {other: thing}) for other, _, rest in inside)
+    return Count(symbol, inside[0][1], thing, failing, condition)
+
+
+def has_base(quorum: Var, parts: Iterable[Term]) -> bool:
+    """Whether one of some formulas in normal form says of which set a variable is a quorum."""
+    return any(_base(part, quorum) is not None for part in parts)
+
+
+def _base(part: Term, quorum: Var) -> tuple[Var, Symbol, Term] | None:
+    """Return the relation `base`, and of which nodes a part says that they are the base."""
+    match part:
+        case Not(operand=Quantified(variables=(node,), body=body)):
+            condition = base_condition(negation(body), node, quorum)
+            if condition is not None:
+                atom = next(term for term in subterms(body) if isinstance(term, Apply))
+                return node, atom.symbol, condition
+    return None
 
 
 def _of_all(part: Term, quorum: Var) -> tuple[Var, Symbol, Term] | None:

@@ -19,7 +19,7 @@ def listed(model: Model) -> tuple[QuorumLayout, ...]:
         normalizer = Normalizer(counting=True)
         normal = normalizer.term(formula)
         assert normalizer.counts is not None
-        for term in (normal, *(count.failing for count in normalizer.counts.values())):
+        for term in (normal, *(f for count in normalizer.counts.values() for f in count.formulas)):
             spoken.update(variable.sort for variable in bound_variables(term))
     return tuple(q for q in model.quorums if q.met is not None and q.sort in spoken)
 

@@ -20,6 +20,7 @@ from accordant.finite.growth import extended, grown_rows
 from accordant.finite.integers import canonical, is_keyed, lookup, repeats_default
 from accordant.finite.order import Order
 from accordant.finite.ranges import Range
+from accordant.finite.relative import PairRows, Pairs
 from accordant.finite.rows import LiveFunction, LiveRelation
 from accordant.finite.stepping import Change
 from accordant.finite.structure import Row, Structure, Value
@@ -29,7 +30,7 @@ from accordant.model.term import BOOL, Sort, Symbol
 
 def _copy(kind: type, elements: Sequence[Value]) -> Any:
     """Return a carrier as a collection of some kind. A range never changes, and may be huge."""
-    return elements if isinstance(elements, Range) else kind(elements)
+    return elements if isinstance(elements, Range | Pairs) else kind(elements)
 
 
 class LiveState:
@@ -44,7 +45,7 @@ class LiveState:
         self._model = machine.model
         self._carriers: dict[Sort, Any] = {s: _copy(list, c) for s, c in start.carriers.items()}
         self._relations: dict[Symbol, Any] = {
-            symbol: rows if isinstance(rows, Order | Met) else LiveRelation(rows)
+            symbol: rows if isinstance(rows, Order | Met | PairRows) else LiveRelation(rows)
             for symbol, rows in start.relations.items()
         }
         self._functions = {symbol: LiveFunction(v) for symbol, v in start.functions.items()}
@@ -106,7 +107,7 @@ class LiveState:
         return Structure(
             {sort: _copy(tuple, elements) for sort, elements in self._carriers.items()},
             {
-                symbol: rows if isinstance(rows, Order | Met) else frozenset(rows)
+                symbol: rows if isinstance(rows, Order | Met | PairRows) else frozenset(rows)
                 for symbol, rows in self._relations.items()
             },
             {symbol: dict(canonical(symbol, values)) for symbol, values in self._functions.items()},

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from typing import assert_never
 
-from accordant.finite.counted import Count, count, counted, met_variables
+from accordant.finite.counted import Count, count, count_of_set, counted, has_base, met_variables
 from accordant.model.forms import rebuild
 from accordant.model.operations import is_empty, joined
 from accordant.model.term import (
@@ -150,7 +150,19 @@ class Normalizer:
             apart = [part for part in parts if part != met and part not in about]
             # What is said again has bound variables of its own.
             parts = conjuncts(conjunction((*apart, atom, self._formula(rest, True, {}))))
-        return exists(variables, conjunction(parts))
+        bound = list(variables)
+        for quorum in (v for v in variables if has_base(v, parts)):
+            inner = [p for p in parts if isinstance(p, Quantified) and quorum in free_variables(p)]
+            outer = (part for part in parts if part not in inner)
+            opened = conjuncts(conjunction((*outer, *(part.body for part in inner))))
+            about = [part for part in opened if quorum in free_variables(part)]
+            of_set = count_of_set(quorum, about)
+            if of_set is not None:
+                atom = counted(len(self.counts), of_set)
+                self.counts[atom.symbol] = of_set
+                parts = (*(part for part in opened if part not in about), atom)
+                bound += (variable for part in inner for variable in part.variables)
+        return exists(bound, conjunction(parts))
 
     def _iff(self, left: Term, right: Term, positive: bool, names: Mapping[Var, Var]) -> Term:
         first = self._formula(left, True, names)

@@ -89,7 +89,10 @@ def evaluate_condition(
 def quorum_number(
     quorum: QuorumLayout, totals: Mapping[str, int], parameters: Mapping[str, int]
 ) -> int:
-    """Return how many sets of elements meet the threshold, without making them."""
+    """Return how many sets of elements meet the threshold, without making them.
+
+    For the quorums of a set, which are not listed in a large instance, those of all nodes count.
+    """
     nodes = totals[quorum.of.name]
     return sum(
         comb(nodes, size)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from itertools import combinations, pairwise
-from typing import assert_never
+from typing import assert_never, cast
 
 from accordant.finite.counted import Met
 from accordant.finite.growth import member_rows
@@ -13,6 +13,7 @@ from accordant.finite.integers import canonical, integer_range
 from accordant.finite.listed import listed
 from accordant.finite.quorums import quorum_sets
 from accordant.finite.ranges import Lists, shape_rows, shape_size, with_ranges
+from accordant.finite.relative import LISTED, PairRows, Pairs
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import Flat
 from accordant.model.sorts import (
@@ -87,7 +88,8 @@ def rigid_structure(
     `carriers`: of every role, opaque and ordered sort, ordered ones ascending with zero first.
     Enums are as declared; a quorum's elements are the sets of nodes that meet its threshold,
     as frozensets (`minimal_quorums`: see `quorum_sets`), for the given values of the spec's
-    `parameters`. The elements of a sort of sets are frozensets of rows; if they are not given
+    `parameters`; a quorum of a set is a `Pair`.
+    The elements of a sort of sets are frozensets of rows; if they are not given
     there is the empty set alone. `owners` gives, by ordered sort, the owner of elements; the rest
     belong to the owner role's nodes in turn, zero to the first. `constants` gives the rigid symbols
     that the sorts do not: rows of a relation, values of a function. No node is faulty unless it
@@ -113,6 +115,12 @@ def rigid_structure(
                     }
                 if declaration.next is not None:
                     relations[declaration.next] = frozenset(pairwise(elements))
+            case QuorumSort(base=Symbol() as base):
+                quorum = next(q for q in model.quorums if q.sort == declaration.sort)
+                numbers = _totals(model, carriers), parameters or {}
+                pairs = Pairs.of(quorum, full[quorum.of], *numbers, minimal_quorums)
+                relations[base] = PairRows(pairs, "base")
+                relations[declaration.member] = PairRows(pairs, "members")
             case QuorumSort() | SetSort():
                 relations[declaration.member] = frozenset(
                     row for members in elements for row in member_rows(declaration, members)
@@ -171,6 +179,11 @@ def _carriers(
         match declaration:
             case EnumSort():
                 carriers[sort] = declaration.elements
+            case QuorumSort(base=Symbol()):
+                quorum = quorums[sort]
+                pairs = Pairs.of(quorum, given[quorum.of], totals, parameters, minimal)
+                few = len(pairs.nodes) <= LISTED
+                carriers[sort] = pairs.listed if few else cast(tuple[Value, ...], pairs)
             case QuorumSort():
                 quorum = quorums[sort]
                 among = model.enums.get(quorum.of) or given[quorum.of]

@@ -1,4 +1,4 @@
-"""The axioms of sorts: of orders, counters and single roles."""
+"""The axioms of sorts: of orders, counters, single roles and quorums of a set."""
 
 from __future__ import annotations
 
@@ -43,6 +43,10 @@ def sort_axioms(declaration: DeclaredSort) -> Iterator[Axiom]:
             x = Var("x", sort)
             formula = forall((x,), equal(x, Apply(the, ())))
             yield Axiom(f"{sort}: single", formula, "single", declaration.span)
+        case QuorumSort(sort=sort, member=member, base=Symbol() as base):
+            row = (Var("n", member.arguments[0]), Var("q", sort))
+            formula = forall(row, implication(Apply(member, row), Apply(base, row)))
+            yield Axiom(f"{sort}: members lie in the set", formula, "quorum", declaration.span)
         case RoleSort() | OpaqueSort() | EnumSort() | QuorumSort() | SetSort() | IntegerSort():
             pass
         case ListSort() | MapSort():

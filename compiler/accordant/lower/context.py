@@ -302,7 +302,7 @@ class Context(ABC):
         assert isinstance(value, Scalar)
         whole, shape = value.term, self.shapes.of(types.element_type(container.type))
         if isinstance(container.type, types.QuorumType):
-            member = self.storage.declared(QuorumSort, container.type.name).member
+            member = self.storage.declared(QuorumSort, str(container.type)).member
             return SetValue(shape, lambda row: Apply(member, (*row, whole)))
         return SetValue(shape, lambda row: operations.contains(whole, row), list=whole)
 

@@ -38,9 +38,10 @@ class Shapes:
                 | types.RoleType(name=name)
                 | types.OpaqueType(name=name)
                 | types.OrderedType(name=name)
-                | types.QuorumType(name=name)
             ):
                 return Leaf(Sort(name))
+            case types.QuorumType():
+                return Leaf(Sort(str(type_)))
             case types.OptionType():
                 content = self.of(type_.content)
                 return Variant(BOOL, (content,), self.blanks(content))

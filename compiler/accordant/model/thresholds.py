@@ -84,6 +84,11 @@ class QuorumLayout(Placed, frozen=True):
     number: int | None = None
     base: Symbol | None = None
 
+    @property
+    def name(self) -> str:
+        """The name of the declaration."""
+        return self.sort.name if self.base is None else self.base.declared
+
 
 class FaultyLayout(Placed, frozen=True):
     """Byzantine faults: the nodes of `role` for which `faulty` holds may send anything.

@@ -179,6 +179,9 @@ class _Validator:
             case QuorumSort(member=member, met=met):
                 yield from signature(member, *member.arguments, BOOL)
                 yield from signature(met, sort, BOOL)
+                yield from signature(declaration.base, *member.arguments, BOOL)
+                if met is not None and declaration.base is not None:
+                    yield f"{where}: only sets of nodes have quorums of their own"
                 of = self._sorts.get(member.arguments[0]) if len(member.arguments) == 2 else None
                 if of is None or of.composite or member.arguments[1] != sort:
                     yield f"{where}: {member} does not take an element and a quorum"
@@ -445,6 +448,8 @@ class _Validator:
             declaration = self._sorts.get(quorum.sort)
             if not isinstance(declaration, QuorumSort):
                 yield f"{where}: its sort is not declared as a quorum"
+            elif declaration.base != quorum.base:
+                yield f"{where}: its sort has another base"
             elif (declaration.member, declaration.met) != (quorum.member, quorum.met):
                 yield f"{where}: its sort has other relations"
             if quorum.member.arguments != (quorum.of, quorum.sort):

@@ -21,6 +21,7 @@ from accordant.finite.ranges import (
     size_of,
     sorts_inside,
 )
+from accordant.finite.relative import Pair
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import leaves
 from accordant.model.sorts import MapSort, SetSort
@@ -95,6 +96,8 @@ def _swap(model: Model, start: Structure, sort: Sort, pair: tuple[Value, Value])
         return {one: other, other: one}.get(value, value)
 
     def in_quorum(quorum: Value) -> Value:
+        if isinstance(quorum, Pair):
+            return Pair(*(frozenset(map(renamed, s)) for s in (quorum.base, quorum.members)))
         return frozenset(map(renamed, _members(quorum)))
 
     renaming: dict[Sort, Callable[[Value], Value]] = {sort: renamed}

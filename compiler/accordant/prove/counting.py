@@ -21,6 +21,10 @@ end of them. A quorum is finite in any case, so then just the region outside all
 end: one can always take another thing from it, and any number of them for a set. A fact about such
 things has to hold both where there is some number of them and where there is no end.
 
+A fact may also quantify over sets of nodes, compare their sizes, and take quorums of them: see
+`sets`. Regions that the negated fact says are empty, such as the members of a quorum outside its
+set, are left out of the diagram.
+
 Deciding statements about sets and their sizes by counting regions is from Viktor Kuncak, Huu
 Hai Nguyen and Martin Rinard, Deciding Boolean Algebra with Presburger Arithmetic, 2006.
 """
@@ -52,6 +56,7 @@ from accordant.model.system import (
     QuorumLayout,
 )
 from accordant.model.term import (
+    INT,
     And,
     Apply,
     Element,
@@ -67,14 +72,29 @@ from accordant.model.term import (
     Truth,
     Var,
     conjunction,
+    conjuncts,
     disjunction,
+    free_variables,
+    subterms,
     symbols_of,
 )
+from accordant.prove.refutations import (
+    CountedSet,
+    Place,
+    Solution,
+    World,
+    are,
+    listed,
+    node_count,
+    story,
+    story_of_sets,
+    thing_count,
+)
+from accordant.prove.sets import PlainSets, any_set
 from accordant.verdict import FactProved, FactRefuted, Unknown
 
-_Place = tuple[str, int]
-
 _SETS = 6  # quorums in one fact: 64 regions
+_PLAIN_SETS, _REGIONS = 12, 256  # in a fact about sets, many of whose regions are empty
 
 
 class Unsupported(Exception):
@@ -89,14 +109,6 @@ _COMPUTE = {**COMPUTE, "//": operator.truediv}
 
 
 @dataclass(frozen=True, slots=True)
-class _Set:
-    """A quantified quorum."""
-
-    variable: Var
-    layout: QuorumLayout
-
-
-@dataclass(frozen=True, slots=True)
 class _Node:
     """A node, or another thing, that a quantifier introduced.
 
@@ -106,16 +118,6 @@ class _Node:
     role: Sort
     region: frozenset[Var]
     number: int
-
-
-@dataclass(frozen=True, slots=True)
-class _Sizes:
-    """A solution: whole numbers for everything that was asked."""
-
-    totals: Mapping[str, int]
-    parameters: Mapping[str, int]
-    regions: Mapping[tuple[Sort, frozenset[Var]], int]
-    extra: tuple[int, ...]
 
 
 def _check(solver: Any) -> Any:
@@ -134,11 +136,12 @@ class Counting:
         """`endless`: the sorts of things of which there is no end."""
         self.model = model
         self.endless = endless
-        self.quorums = {layout.sort: layout for layout in model.quorums}
-        self.members = {layout.member: layout for layout in model.quorums}
+        self.any_sets = [any_set(role) for role, _ in model.role_sorts()]
+        self.quorums = {layout.sort: layout for layout in (*model.quorums, *self.any_sets)}
+        self.members = {layout.member: layout for layout in self.quorums.values()}
         # The faulty nodes are one more set, which every fact is about.
         self.faulty = {
-            b.faulty: _Set(
+            b.faulty: CountedSet(
                 Var(str(b.faulty), b.role), QuorumLayout(b.role, b.role, b.faulty, b.limit)
             )
             for b in model.byzantine
@@ -177,7 +180,7 @@ class Counting:
             return self._attainable(quorum)
         total = self.totals[quorum.of.name]
         sizes = self.solve([z3.Not(self.condition(quorum.threshold, total))], ())
-        if not isinstance(sizes, _Sizes):
+        if not isinstance(sizes, Solution):
             return sizes
         count = sizes.totals[quorum.of.name]
         if self.meets(quorum, count, sizes):
@@ -193,25 +196,46 @@ class Counting:
             possible = z3.And(possible, size <= quorum.number)
         self._inner += 1
         sizes = self.solve([z3.Not(z3.Exists([size], possible))], ())
-        if not isinstance(sizes, _Sizes):
+        if not isinstance(sizes, Solution):
             return sizes
         return self.refuted(sizes, {}, f"no number of {quorum.of} is a {quorum.sort}")
 
     def monotone(self, quorum: QuorumLayout) -> FactProved | FactRefuted | Unknown:
         """A set with more nodes than a quorum is one."""
+        if quorum.base is not None:
+            return self._monotone_in_sets(quorum)
         fewer, more = z3.Int("fewer"), z3.Int("more")
         within = z3.And(fewer >= 0, fewer < more, more <= self.totals[quorum.of.name])
         enough = self.condition(quorum.threshold, fewer)
         too_many = z3.Not(self.condition(quorum.threshold, more))
         sizes = self.solve([within, enough, too_many], (fewer, more))
-        if not isinstance(sizes, _Sizes):
+        if not isinstance(sizes, Solution):
             return sizes
         small, large = sizes.extra
         if not self.meets(quorum, small, sizes) or self.meets(quorum, large, sizes):
             return _WRONG
-        few, many = _things(small, quorum), _things(large, quorum)
-        text = f"{few} {_are(small)} a {quorum.sort} and {many} are not"
+        few, many = thing_count(small, quorum), thing_count(large, quorum)
+        text = f"{few} {are(small)} a {quorum.sort} and {many} are not"
         return self.refuted(sizes, {}, text)
+
+    def _monotone_in_sets(self, quorum: QuorumLayout) -> FactProved | FactRefuted | Unknown:
+        """The same holds within every set, also one of a size that the cluster may not have."""
+        fewer, more, whole = z3.Ints("fewer more whole")
+        total = self.totals[quorum.of.name]
+        enough, too_many = (
+            z3.substitute(self.condition(quorum.threshold, size), (total, whole))
+            for size in (fewer, more)
+        )
+        within = z3.And(fewer >= 0, fewer < more, more <= whole, whole <= total)
+        sizes = self.solve([within, enough, z3.Not(too_many)], (whole, fewer, more))
+        if not isinstance(sizes, Solution):
+            return sizes
+        count, small, large = sizes.extra
+        inside = replace(sizes, totals={**sizes.totals, quorum.of.name: count})
+        if not self.meets(quorum, small, inside) or self.meets(quorum, large, inside):
+            return _WRONG
+        few = f"{node_count(small)} {are(small)} a {quorum.name} of a set of {count}"
+        return self.refuted(sizes, {}, f"{few} and {node_count(large)} {are(large)} not")
 
     def survival(self, fact: Fact) -> FactProved | FactRefuted | Unknown:
         """With some nodes gone (all of them, if more are said to go than there are) one is left."""
@@ -223,7 +247,7 @@ class Counting:
         left = z3.If(crashes > total, 0, total - crashes)
         wrong = [crashes >= 0, z3.Not(self.condition(quorum.threshold, left))]
         sizes = self.solve(wrong, ())
-        if not isinstance(sizes, _Sizes):
+        if not isinstance(sizes, Solution):
             return sizes
         count = sizes.totals[quorum.of.name]
         gone = evaluate_linear(fact.crashes, 0, sizes.totals, sizes.parameters)
@@ -231,43 +255,51 @@ class Counting:
         if gone < 0 or self.meets(quorum, rest, sizes):
             return _WRONG
         crash = "crashes" if gone == 1 else "crash"
-        remain = "no node is left" if rest == 0 else f"the {rest} left {_are(rest)} not"
+        remain = "no node is left" if rest == 0 else f"the {rest} left {are(rest)} not"
         remain += f" to be a {quorum.sort}" if rest == 0 else f" a {quorum.sort}"
         return self.refuted(sizes, {}, f"if {gone} {crash}, {remain}")
 
     def fact(self, fact: Fact) -> FactProved | FactRefuted | Unknown:
         """A formula over members of quorums."""
         assert fact.formula is not None
-        apart = _apart(fact.formula)
+        plain = PlainSets(self.model)
+        apart = plain.fact(_apart(fact.formula))
         quorums, body = self.outer_sets(negation_normal(apart, False))
         quorums += tuple(
-            _Set(Var(f"any {sort}", sort), self.quorums[sort]) for sort in fact.vacuous_without
+            CountedSet(Var(f"any {sort}", sort), self.quorums[sort])
+            for sort in fact.vacuous_without
         )
         spoken_of = symbols_of(fact.formula)
         sets = (*quorums, *(s for symbol, s in self.faulty.items() if symbol in spoken_of))
         self.counted |= {each.layout.of.name for each in sets}
-        if len(sets) > _SETS:
-            raise Unsupported(f"it mentions more than {_SETS} quorums at once")
+        of_sets = any(each.layout in self.any_sets for each in sets)
+        if len(sets) > (_PLAIN_SETS if of_sets else _SETS):
+            many = f"{_PLAIN_SETS} sets" if of_sets else f"{_SETS} quorums"
+            raise Unsupported(f"it mentions more than {many} at once")
         constraints: list[Any] = []
         for role in self.roles:
             own = [s.variable for s in sets if s.layout.of == role]
             for inside in itertools.product((False, True), repeat=len(own)):
                 region = frozenset(v for v, is_in in zip(own, inside, strict=True) if is_in)
+                if of_sets and self._is_empty(role, region, own, body):
+                    continue
                 label = " ".join(sorted(v.name for v in region))
                 self.regions[role, region] = z3.Int(f"region {role} {label}")
             counts = [count for (r, _), count in self.regions.items() if r == role]
+            if len(counts) > _REGIONS:
+                raise Unsupported(f"its sets overlap in more than {_REGIONS} ways")
             constraints += [count >= 0 for count in counts]
             if role not in self.endless:
-                constraints.append(z3.Sum(counts) == self.totals[role.name])
+                constraints.append(_sum(counts) == self.totals[role.name])
         for each in sets:
-            size = z3.Sum([c for (_, r), c in self.regions.items() if each.variable in r])
+            size = _sum([c for (_, r), c in self.regions.items() if each.variable in r])
             constraints.append(self.condition(each.layout.threshold, size))
         constraints.append(self.holds(body, {}))
         sizes = self.solve(constraints, ())
-        if not isinstance(sizes, _Sizes):
+        if not isinstance(sizes, Solution):
             return sizes
         if self.endless:
-            without = _listed([sort.name for sort in self.endless])
+            without = listed([sort.name for sort in self.endless])
             return Unknown(f"it does not hold if there are infinitely many {without}")
         if not self.recheck(sets, body, sizes):
             return _WRONG
@@ -277,21 +309,44 @@ class Counting:
             for (_, region), count in sizes.regions.items()
             if count and region
         }
-        return self.refuted(sizes, shown, _story(fact.name, quorums, sizes) + self.blame(sizes))
+        if of_sets:
+            text = story_of_sets(fact.name, quorums, plain.pairs, self._actual(sets, sizes)[1])
+        else:
+            text = story(fact.name, quorums, sizes)
+        return self.refuted(sizes, shown, text + self.blame(sizes))
 
-    def blame(self, sizes: _Sizes) -> str:
+    def _is_empty(self, role: Sort, region: frozenset[Var], sets: list[Var], body: Term) -> bool:
+        """Whether `body` says something of every node that is false of the nodes of a region."""
+        node, world = (role.name, 0), World({}, {}, lambda _: iter(()))
+        content = {variable: {node} if variable in region else set() for variable in sets}
+        while isinstance(body, Quantified) and body.kind == "exists":
+            body = body.body
+        return any(
+            not world.value(part.body, {part.variables[0]: node}, content)
+            for part in conjuncts(body)
+            if isinstance(part, Quantified)
+            and (part.kind, [v.sort for v in part.variables]) == ("forall", [role])
+            and free_variables(part) <= content.keys()
+            and all(
+                isinstance(t, And | Or | Not | Var)
+                or (isinstance(t, Apply) and t.symbol in self.members)
+                for t in subterms(part.body)
+            )
+        )
+
+    def blame(self, sizes: Solution) -> str:
         """Say how many nodes are faulty in a solution, if any are."""
         counts = (
             sum(count for (_, region), count in sizes.regions.items() if each.variable in region)
             for each in self.faulty.values()
         )
-        return "".join(f" ({_nodes(count)} {_are(count)} faulty)" for count in counts if count)
+        return "".join(f" ({node_count(count)} {are(count)} faulty)" for count in counts if count)
 
     # --- formulas to arithmetic ----------------------------------------------------------
 
-    def outer_sets(self, formula: Term) -> tuple[tuple[_Set, ...], Term]:
+    def outer_sets(self, formula: Term) -> tuple[tuple[CountedSet, ...], Term]:
         """Return the existentially quantified quorums of a negated fact, and the rest of it."""
-        sets: list[_Set] = []
+        sets: list[CountedSet] = []
 
         def visit(term: Term, outer: bool) -> Term:
             match term:
@@ -305,7 +360,7 @@ class Counting:
                     nodes = [v for v in variables if v.sort not in self.quorums]
                     if quorums and (kind == "forall" or not outer):
                         return term
-                    sets.extend(_Set(v, self.quorums[v.sort]) for v in quorums)
+                    sets.extend(CountedSet(v, self.quorums[v.sort]) for v in quorums)
                     inner = visit(body, outer and kind == "exists")
                     return quantified(kind, nodes, inner)
                 case _:
@@ -325,6 +380,10 @@ class Counting:
                 return z3.And([self.holds(operand, scope) for operand in operands])
             case Or(operands=operands):
                 return z3.Or([self.holds(operand, scope) for operand in operands])
+            case Equal(left=left, right=right) if left.sort == INT:
+                return self.number(left, scope) == self.number(right, scope)
+            case terms.AtMost(left=left, right=right):
+                return self.number(left, scope) <= self.number(right, scope)
             case Equal(left=left, right=right):
                 return z3.BoolVal(self.node(left, scope) == self.node(right, scope))
             case Apply(symbol=symbol, arguments=(element, quorum)) if symbol in self.members:
@@ -343,12 +402,41 @@ class Counting:
                 raise Unsupported(f"it mentions {symbol.name}, not only quorum membership")
             case Var() | Element() | Implies() | Iff() | Ite():
                 raise Unsupported("it is not about quorum membership")
-            case terms.Number() | terms.Arithmetic() | terms.AtMost() | terms.Sum():
+            case terms.Number() | terms.Arithmetic() | terms.Sum():
                 raise Unsupported("it has integers")
             case terms.Operation() | terms.Join():
                 raise Unsupported("it has lists or maps")
             case _:
                 assert_never(formula)
+
+    def number(self, term: Term, scope: Mapping[Var, _Node], times: Any = 1) -> Any:
+        """Return an integer term; `times` a count if it is the summand of a size."""
+        match term:
+            case terms.Number(value=value):
+                return z3.IntVal(value) * times
+            case Ite(condition=condition, then=then, otherwise=otherwise):
+                sides = (self.number(side, scope, times) for side in (then, otherwise))
+                return z3.If(self.holds(negation_normal(condition), scope), *sides)
+            case _ if not isinstance(times, int):
+                pass  # the product of two unknowns is not linear
+            case terms.Arithmetic(operator=symbol, left=left, right=right):
+                compute = operator.mod if symbol == "%" else _COMPUTE[symbol]
+                return compute(self.number(left, scope), self.number(right, scope))
+            case Apply(symbol=symbol) if symbol.kind == "parameter":
+                return self.parameters[symbol.declared]
+            case terms.Sum(variables=(variable,), body=body) if (
+                variable.sort in self.roles.keys() - self.endless
+            ):
+                self.counted.add(variable.sort.name)
+                known = dict.fromkeys(n for n in scope.values() if n.role == variable.sort)
+                parts = [self.number(body, {**scope, variable: node}) for node in known]
+                for (role, region), count in self.regions.items():
+                    if role == variable.sort:
+                        others = count - sum(node.region == region for node in known)
+                        another = _Node(role, region, len(scope))
+                        parts.append(self.number(body, {**scope, variable: another}, others))
+                return _sum(parts)
+        raise Unsupported("it has integers other than the sizes of sets of nodes")
 
     def each_node(
         self, universal: bool, variable: Var, body: Term, scope: Mapping[Var, _Node]
@@ -365,7 +453,7 @@ class Counting:
             inside = self.holds(body, {**scope, variable: another})
             there = self._has(role, region, count, taken + 1)
             parts.append(z3.Or(z3.Not(there), inside) if universal else z3.And(there, inside))
-        if not parts:
+        if variable.sort not in self.roles:
             raise Unsupported(f"it quantifies over {variable.sort}, which is not a role")
         return z3.And(parts) if universal else z3.Or(parts)
 
@@ -395,7 +483,7 @@ class Counting:
             z3.And(count >= 0, self._has(*region, outer[region], count))
             for region, count in inside.items()
         ]
-        possible.append(self.condition(layout.threshold, z3.Sum(list(inside.values()))))
+        possible.append(self.condition(layout.threshold, _sum(list(inside.values()))))
         known = list(dict.fromkeys(n for n in scope.values() if n.role == layout.of))
         ways: list[Any] = []
         self.regions = divided
@@ -457,7 +545,7 @@ class Counting:
 
     def solve(
         self, constraints: Sequence[Any], extra: Sequence[Any]
-    ) -> _Sizes | FactProved | Unknown:
+    ) -> Solution | FactProved | Unknown:
         """Return the smallest solution: fewest nodes, then the least parameters and regions."""
         # The usual solver does not always decide quantified arithmetic.
         solver = z3.SolverFor("LIA") if self._inner else z3.Solver()
@@ -490,19 +578,21 @@ class Counting:
         def value(number: Any) -> int:
             return int(model.eval(number, model_completion=True).as_long())
 
-        return _Sizes(
+        return Solution(
             {name: value(number) for name, number in self.totals.items()},
             {name: value(number) for name, number in self.parameters.items()},
             {key: value(number) for key, number in self.regions.items()},
             tuple(value(number) for number in extra),
         )
 
-    def meets(self, quorum: QuorumLayout, size: int, sizes: _Sizes) -> bool:
+    def meets(self, quorum: QuorumLayout, size: int, sizes: Solution) -> bool:
         """Whether `size` nodes are a quorum, by evaluating the threshold."""
         return evaluate_condition(quorum.threshold, size, sizes.totals, sizes.parameters)
 
-    def recheck(self, sets: Iterable[_Set], body: Term, sizes: _Sizes) -> bool:
-        """Whether real sets of these sizes are quorums and satisfy the negated fact `body`."""
+    def _actual(
+        self, sets: Iterable[CountedSet], sizes: Solution
+    ) -> tuple[dict[Sort, list[Place]], dict[Var, set[Place]]]:
+        """Return actual nodes, and the members of each set, with these sizes."""
         nodes: dict[Sort, list[tuple[str, int]]] = {role: [] for role in self.roles}
         content: dict[Var, set[tuple[str, int]]] = {each.variable: set() for each in sets}
         for (role, region), count in sizes.regions.items():
@@ -511,6 +601,12 @@ class Counting:
                 nodes[role].append(node)
                 for variable in region:
                     content[variable].add(node)
+        return nodes, content
+
+    def recheck(self, sets: Sequence[CountedSet], body: Term, sizes: Solution) -> bool:
+        """Whether real sets of these sizes are quorums and satisfy the negated fact `body`."""
+        nodes, content = self._actual(sets, sizes)
+        world = World(nodes, sizes.parameters, self._all_quorums(sizes, nodes))
         return (
             all(
                 evaluate_condition(a.condition, 0, sizes.totals, sizes.parameters)
@@ -518,15 +614,15 @@ class Counting:
             )
             and all(len(nodes[role]) == sizes.totals[role.name] for role in self.roles)
             and all(self.meets(each.layout, len(content[each.variable]), sizes) for each in sets)
-            and _evaluate(body, {}, nodes, content, self._all_quorums(sizes, nodes))
+            and bool(world.value(body, {}, content))
         )
 
     def _all_quorums(
-        self, sizes: _Sizes, nodes: Mapping[Sort, Sequence[_Place]]
-    ) -> Callable[[Sort], Iterator[set[_Place]]]:
+        self, sizes: Solution, nodes: Mapping[Sort, Sequence[Place]]
+    ) -> Callable[[Sort], Iterator[set[Place]]]:
         """Return what goes through all quorums of a kind, of these nodes."""
 
-        def every(sort: Sort) -> Iterator[set[_Place]]:
+        def every(sort: Sort) -> Iterator[set[Place]]:
             layout = self.quorums[sort]
             members = nodes[layout.of]
             for size in range(len(members) + 1):
@@ -536,21 +632,25 @@ class Counting:
         return every
 
     def refuted(
-        self, sizes: _Sizes, regions: Mapping[tuple[str, ...], int], text: str
+        self, sizes: Solution, regions: Mapping[tuple[str, ...], int], text: str
     ) -> FactRefuted:
         """Return the refutation, the quantities named as in the spec."""
         quantities = {name: n for name, n in sizes.totals.items() if name in self.counted}
         nodes = {role.name for role, _ in self.model.role_sorts()}
         with_ = [
-            f"{_nodes(count) if name in nodes else count} of {name}"
+            f"{node_count(count) if name in nodes else count} of {name}"
             for name, count in quantities.items()
         ]
         with_ += [f"{name} = {value}" for name, value in sizes.parameters.items()]
-        explanation = f"with {_listed(with_)}, {text}" if with_ else text
+        explanation = f"with {listed(with_)}, {text}" if with_ else text
         return FactRefuted({**quantities, **sizes.parameters}, regions, explanation)
 
 
 _WRONG = Unknown("the solver's sizes do not refute it when they are evaluated")
+
+
+def _sum(parts: Sequence[Any]) -> Any:
+    return z3.Sum(parts) if parts else z3.IntVal(0)
 
 
 def _apart(formula: Term) -> Term:
@@ -566,112 +666,3 @@ def _apart(formula: Term) -> Term:
         return Var(name, variable.sort)
 
     return rename(formula, fresh, {})
-
-
-def _evaluate(
-    formula: Term,
-    scope: Mapping[Var, _Place],
-    nodes: Mapping[Sort, Sequence[_Place]],
-    sets: Mapping[Var, set[_Place]],
-    quorums: Callable[[Sort], Iterator[set[_Place]]],
-) -> bool:
-    """Evaluate a formula over actual nodes and sets."""
-    match formula:
-        case Truth(value=value):
-            return value
-        case Not(operand=operand):
-            return not _evaluate(operand, scope, nodes, sets, quorums)
-        case And(operands=operands):
-            return all(_evaluate(operand, scope, nodes, sets, quorums) for operand in operands)
-        case Or(operands=operands):
-            return any(_evaluate(operand, scope, nodes, sets, quorums) for operand in operands)
-        case Equal(left=Var() as left, right=Var() as right):
-            return scope[left] == scope[right]
-        case Apply(arguments=(Var() as element, Var() as quorum)):
-            return scope[element] in sets[quorum]
-        case Apply(arguments=(Var() as quorum,)) if quorum in sets:  # that it is met
-            return True
-        case Apply(symbol=symbol, arguments=(Var() as element,)):  # that it is faulty
-            return scope[element] in sets[Var(str(symbol), element.sort)]
-        case Quantified(kind=kind, variables=(first, *rest), body=body):
-            inner = quantified(kind, rest, body)
-            if first.sort in nodes:
-                found = (
-                    _evaluate(inner, {**scope, first: node}, nodes, sets, quorums)
-                    for node in nodes[first.sort]
-                )
-            else:
-                found = (
-                    _evaluate(inner, scope, nodes, {**sets, first: members}, quorums)
-                    for members in quorums(first.sort)
-                )
-            return all(found) if kind == "forall" else any(found)
-        case Var() | Element() | Apply() | Equal() | Implies() | Iff() | Ite() | Quantified():
-            raise AssertionError("not a formula that counting decides")
-        case terms.Number() | terms.Arithmetic() | terms.AtMost() | terms.Sum():
-            raise AssertionError("a fact has no integers")
-        case terms.Operation() | terms.Join():
-            raise AssertionError("a fact has no lists or maps")
-        case _:
-            assert_never(formula)
-
-
-# --- in words ----------------------------------------------------------------------------
-
-
-def _story(name: str, sets: Sequence[_Set], sizes: _Sizes) -> str:
-    """Say which sets break the fact called `name`."""
-    if not sets:
-        return f"{name} does not hold"
-    counts = [
-        sum(count for (_, region), count in sizes.regions.items() if each.variable in region)
-        for each in sets
-    ]
-    kinds = [str(each.layout.sort) for each in sets]
-    same_role = len({each.layout.of for each in sets}) == 1
-    common = sum(
-        count
-        for (_, region), count in sizes.regions.items()
-        if all(each.variable in region for each in sets)
-    )
-    if len(sets) == 2 and same_role:
-        first, second = counts
-        other = "other " if common == 0 and first else ""
-        pair = f"{{{_things(first, sets[0].layout)}}}"
-        pair += f" and {{{_things(second, sets[1].layout, other)}}}"
-        if kinds[0] == kinds[1]:
-            both = f"{pair} are both a {kinds[0]}"
-        else:
-            both = f"{pair} are a {kinds[0]} and a {kinds[1]}"
-        if common == 0:
-            return f"{both} and are disjoint"
-        return f"{both} and share {_things(common, sets[0].layout)}, but {name} does not hold"
-    parts = [
-        f"{{{_things(count, each.layout)}}} is a {kind}"
-        for count, kind, each in zip(counts, kinds, sets, strict=True)
-    ]
-    text = _listed(parts)
-    if len(sets) > 2 and same_role and common == 0:
-        what = "node" if sets[0].layout.met is None else "value"
-        return f"{text}, and no {what} is in all of them"
-    return f"{text}, but {name} does not hold"
-
-
-def _nodes(count: int, other: str = "") -> str:
-    return f"{count} {other}node" if count == 1 else f"{count} {other}nodes"
-
-
-def _things(count: int, quorum: QuorumLayout, other: str = "") -> str:
-    """Return how many nodes or other things a quorum has, in words."""
-    if quorum.met is None:
-        return _nodes(count, other)
-    return f"{count} {other}value" if count == 1 else f"{count} {other}values"
-
-
-def _are(count: int) -> str:
-    return "is" if count == 1 else "are"
-
-
-def _listed(parts: Sequence[str]) -> str:
-    *first, last = parts
-    return f"{', '.join(first)} and {last}" if first else last

@@ -41,7 +41,8 @@ def prove_facts(model: Model, cache: Cache | None = None) -> tuple[FactResult, .
     for fact in model.facts:
         results.append(_decide(model, "fact", fact.name, fact, None, cache))
     for quorum in model.quorums:
-        results.append(_decide(model, "available", quorum.sort.name, None, quorum, cache))
+        if quorum.base is None:  # a set need not have a quorum
+            results.append(_decide(model, "available", quorum.sort.name, None, quorum, cache))
         results.append(_decide(model, "monotone", quorum.sort.name, None, quorum, cache))
     return tuple(results)
 

@@ -1,0 +1,78 @@
+"""Formulas about quorums of a set, and about the sizes of small sets.
+
+They are built and recognised here, so that lowering, the evaluators and inference agree on their
+form.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from itertools import combinations
+
+from accordant.model.forms import Names
+from accordant.model.term import (
+    FALSE,
+    TRUE,
+    Apply,
+    Iff,
+    Not,
+    Quantified,
+    Sort,
+    Symbol,
+    Term,
+    Var,
+    conjunction,
+    disjunction,
+    equal,
+    equivalence,
+    exists,
+    forall,
+    free_among,
+    negation,
+)
+
+Contains = Callable[[Var], Term]
+"""A set of nodes, as the formula that a node is in it."""
+
+
+def has_base(base: Symbol, quorum: Term, node: Var, inside: Term) -> Term:
+    """Return that `quorum` is a quorum of the set of those `node`s of which `inside` holds."""
+    return forall((node,), equivalence(Apply(base, (node, quorum)), inside))
+
+
+def base_given(formula: Term, quorum: Var) -> tuple[Var, Term] | None:
+    """Return the `node` and `inside` of a formula that `has_base` made; None for any other."""
+    match formula:
+        case Quantified(kind="forall", variables=(node,), body=body):
+            inside = base_condition(body, node, quorum)
+            return None if inside is None else (node, inside)
+    return None
+
+
+def base_condition(body: Term, node: Var, quorum: Var) -> Term | None:
+    """Return `c` if `body` says that `node` is in the base of `quorum` exactly if `c` holds."""
+    match body:
+        case Iff(left=atom, right=inside):
+            pass
+        case Not(operand=atom):
+            inside = FALSE
+        case _:
+            atom, inside = body, TRUE
+    if not isinstance(atom, Apply) or atom.symbol.kind != "base":
+        return None
+    exact = atom.arguments == (node, quorum) and not free_among((quorum,), inside)
+    return inside if exact else None
+
+
+def at_least(count: int, sets: Sequence[tuple[Sort, Contains]], names: Names) -> Term:
+    """Return that the sizes of some sets add up to `count` or more, without using integers."""
+    if count <= 0 or not sets:
+        return TRUE if count <= 0 else FALSE
+    (sort, contains), rest = sets[0], sets[1:]
+    cases = []
+    for own in range(count, -1 if rest else count - 1, -1):
+        nodes = [names.fresh("m", sort) for _ in range(own)]
+        distinct = (negation(equal(a, b)) for a, b in combinations(nodes, 2))
+        here = exists(nodes, conjunction((*map(contains, nodes), *distinct)))
+        cases.append(conjunction((here, at_least(count - own, rest, names))))
+    return disjunction(cases)
