@@ -12,6 +12,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import TypeAlias, assert_never
 
 from accordant.finite.ranges import collection_sorts
+from accordant.inference.pending import Links, has_position
+from accordant.inference.printing.pending import PendingPhrases
 from accordant.inference.printing.spec_names import declared_names
 from accordant.inference.printing.values import ANY as ANY
 from accordant.inference.printing.values import (
@@ -113,8 +115,11 @@ class Phrases:
         for role in (*model.roles, model.ghosts):
             for variable in role.variables:
                 self._variable(variable, role.sort is not None)
+        links = self._links = Links(model)
+        self._pending = PendingPhrases(links, self.reserved, self._records, self.say, self._value)
         for kind, signatures in (
             ("sent", model.messages),
+            ("pending", links.signatures),
             ("requested", model.requests),
             ("output", model.outputs),
         ):
@@ -237,7 +242,8 @@ class Phrases:
 
     def _formula(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
         """Return the text of a formula, or of its opposite."""
-        recorded = self._records(term, names)
+        query = self._links.query(term)
+        recorded = self._records(term, names) if query is None else self._pending.say(query, names)
         if recorded is not None:
             return (recorded, COMPARISON) if yes else (f"not {recorded}", NOT)
         if (matched := self._matched(term, names, yes)) is not None:
@@ -413,6 +419,8 @@ class Phrases:
 
     def _value(self, term: Term, names: Names) -> str:
         match term:
+            case Sum() | Arithmetic() if (query := self._links.query(term)) is not None:
+                return self._pending.say(query, names)
             case Var():
                 return UNWRITTEN if term.sort in self._tags else names[term]
             case Element(name=name):
@@ -466,6 +474,8 @@ class Phrases:
 
     def _binding(self, variables: Sequence[Var], names: Names) -> Names:
         """Return `names` with unused names for further variables."""
+        if has_position(self.model, variables):
+            raise Unsayable("a position")
         return {**names, **name_variables(variables, self.reserved.union(names.values()))}
 
     def _quantified(self, term: Quantified, names: Names, yes: bool) -> tuple[str, int]:
@@ -522,7 +532,9 @@ class Phrases:
         sender, receiver, *fields = row
         plain = {ANY} if self._has_several_channels(signature) else {ANY, *self._singles}
         text = f"{kind} {signature.name}" + (f"({', '.join(fields)})" if fields else "")
-        text += f" {'from' if kind == 'sent' else 'at'} {sender}" * (sender not in plain)
+        text += f" {'from' if kind in ('sent', 'pending') else 'at'} {sender}" * (
+            sender not in plain
+        )
         return text + f" to {receiver}" * (receiver not in plain)
 
     def _places(self, atom: Apply, names: Names, bound: Collection[Var]) -> Iterator[str]:

@@ -65,7 +65,7 @@ def _details(term: Term) -> Iterator[str]:
 
 
 def _called(symbol: Symbol) -> str:
-    return snake(symbol.declared)
+    return "pending_" * (symbol.kind == "pending") + snake(symbol.declared)
 
 
 def _name(plain: Implication) -> str:
