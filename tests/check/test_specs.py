@@ -114,6 +114,7 @@ def test_two_phase_commit() -> None:
 FEATURES = (
     *(f"tests/emit/specs/{name}.accord" for name in ("integers", "routines", "conveniences")),
     "tests/specs/all_data.accord",
+    "tests/specs/all_systems.accord",
 )
 """Specs for the constructs that `all_constructs.accord` leaves out."""
 

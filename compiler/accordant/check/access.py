@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from accordant.check import checked, clocks, lists
+from accordant.check import checked, clocks, lists, operations
 from accordant.check.counts import SIZE_WORDS
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
@@ -60,7 +60,7 @@ def field_of(
 ) -> checked.Expression:
     """Return `e.name`; `hint` is the type that would fit here."""
     counted = hint if node.field.text in NEIGHBOURS else None
-    subject = place.infer(node.subject, counted)
+    subject = operations.object_named(place, node.subject) or place.infer(node.subject, counted)
     type_ = subject.type
     name = node.field.text
     if broken(type_) and not isinstance(type_, RecordType):

@@ -13,8 +13,14 @@ from accordant.syntax import tree
 
 
 def desugared(code: Expressions, node: tree.Statement) -> tree.Statement:
-    """Return `xs.append(x)` and `xs.extend(ys)` as assignments, and other statements unchanged."""
+    """Return `xs.append(x)` and `xs.extend(ys)` as assignments, and `linearize(e)` as a mark."""
     match node:
+        case tree.Perform(
+            call=tree.CallExpression(function=tree.Name(text="linearize"), node=None) as call
+        ) if not code.is_declared("linearize"):
+            if len(call.arguments) > 1:
+                return tree.Linearize(tree.TupleExpression(call.arguments, node.span), node.span)
+            return tree.Linearize(next(iter(call.arguments), None), node.span)
         case tree.Perform(
             call=tree.CallExpression(
                 function=tree.Name(text="append" | "extend" as name), arguments=(added,), node=xs

@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.check import checked, extremes, integers, numerals, spellings, walk
+from accordant.check import checked, extremes, integers, numerals, operations, spellings, walk
 from accordant.check.declarations import Routine, kind_of, routines_of
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
@@ -136,7 +136,7 @@ def perform(place: Surroundings, node: tree.Perform) -> checked.Statement | None
 def _subject(place: Surroundings, node: tree.CallExpression) -> checked.Expression | None:
     """Return the node at which a call is made, if there is one."""
     if node.node is not None:
-        return place.container(node.node)
+        return operations.object_named(place, node.node) or place.container(node.node)
     return None if place.role is None else checked.SelfNode(place.role, node.span)
 
 

@@ -142,6 +142,7 @@ def _condition(statement: checked.Statement) -> tuple[str, str] | None:
             | checked.Arm()
             | checked.Disarm()
             | checked.Assert()
+            | checked.Linearize()
         ):
             return None
         case _:
@@ -183,6 +184,7 @@ def _choices(statement: checked.Statement) -> list[tuple[Span, str]]:
             | checked.Arm()
             | checked.Disarm()
             | checked.Assert()
+            | checked.Linearize()
         ):
             pass
         case _:
@@ -206,6 +208,7 @@ def _acts(statement: checked.Statement) -> bool:
             | checked.Arm()
             | checked.Disarm()
             | checked.Assert()
+            | checked.Linearize()
         ):
             return True
         case (

@@ -6,6 +6,7 @@ from fractions import Fraction
 from typing import Final
 
 from accordant.check import checked
+from accordant.check.declarations import is_object
 from accordant.check.failure import broken, failure
 from accordant.check.mode import Mode
 from accordant.check.surroundings import Surroundings
@@ -75,6 +76,9 @@ def now(
     if not are_declared(place):
         return place.error(Code.BAD_CLOCKS, "`now` needs a `clocks` declaration", span, _DECLARE)
     place.symbols.declarations.uses.word(name, INT)
+    if node is not None and is_object(place.symbols.declarations.names.get(str(node.type))):
+        help_ = "an operation depends only on its request and the object's variables"
+        return place.error(Code.BAD_OBJECT, "an object has no clock", span, help_)
     if place.mode is Mode.INITIAL:
         message = "an initial value can't read the clock"
         return place.error(

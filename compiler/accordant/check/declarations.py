@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Literal, TypeGuard
 
 from accordant.check.uses import Uses
 from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
@@ -65,7 +65,11 @@ class Declarations:
 
     def roles(self) -> list[tree.RoleDeclaration]:
         """Return the roles, in source order."""
-        return [d for d in self.names.values() if isinstance(d, tree.RoleDeclaration)]
+        return [d for d in self.names.values() if is_role(d)]
+
+    def objects(self) -> list[tree.RoleDeclaration]:
+        """Return the sequential objects, in source order."""
+        return [d for d in self.names.values() if is_object(d)]
 
     def signatures(self, kind: str) -> list[tree.SignatureDeclaration]:
         """Return the messages, requests, outputs or questions, in source order."""
@@ -124,6 +128,16 @@ class Declarations:
         return None
 
 
+def is_role(declaration: Declared | None) -> TypeGuard[tree.RoleDeclaration]:
+    """Whether a declaration is `role R`."""
+    return isinstance(declaration, tree.RoleDeclaration) and not declaration.sequential
+
+
+def is_object(declaration: Declared | None) -> TypeGuard[tree.RoleDeclaration]:
+    """Whether a declaration is `object O`."""
+    return isinstance(declaration, tree.RoleDeclaration) and declaration.sequential
+
+
 Routine = tree.FunctionDeclaration | tree.ProcedureDeclaration
 
 
@@ -169,7 +183,7 @@ def kind_of(declaration: Declared) -> str:
         case tree.VariableDeclaration():
             return "a ghost variable"
         case tree.RoleDeclaration():
-            return "a role"
+            return "an object" if declaration.sequential else "a role"
 
 
 def gather(protocol: tree.Protocol, diagnostics: Diagnostics) -> Declarations:
@@ -232,7 +246,7 @@ def gather(protocol: tree.Protocol, diagnostics: Diagnostics) -> Declarations:
             case _:
                 pass
     _note_purposes(found, diagnostics)
-    for role in found.roles():
+    for role in (*found.roles(), *found.objects()):
         for variable in role.variables:
             ghost = found.names.get(variable.name.text)
             if isinstance(ghost, tree.VariableDeclaration) and not ghost.parameters:

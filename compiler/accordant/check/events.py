@@ -41,16 +41,30 @@ def sent(place: Surroundings, node: tree.SentExpression) -> checked.Expression:
             if argument is not None:
                 place.infer(argument, ERROR)
         return failure_of_type(node.span)
+    found, wildcards = event(place, node, subject)
+    if not isinstance(subject, checked.Message):
+        require_role(place, node, subject, found.sender)
+    return for_some(wildcards, found)
+
+
+def event(
+    place: Surroundings,
+    node: tree.SentExpression,
+    subject: checked.Message | checked.Request | checked.Output,
+) -> tuple[checked.Sent, tuple[checked.Binding, ...]]:
+    """Return the pattern of an event, and a variable for each `_` inside an argument."""
     wildcards: list[checked.Binding] = []
     arguments = _arguments(replace(place, wildcards=wildcards), node, subject)
     sender = None if node.sender is None else _node(place, node.sender)
     receiver = None if node.receiver is None else _node(place, node.receiver)
     if isinstance(subject, checked.Message):
         _require_channel(place, node, subject, sender, receiver)
-    else:
-        _require_role(place, node, subject, sender)
-    found = checked.Sent(subject, arguments, sender, receiver, node.span)
-    return checked.Quantified("exists", tuple(wildcards), found, node.span) if wildcards else found
+    return checked.Sent(subject, arguments, sender, receiver, node.span), tuple(wildcards)
+
+
+def for_some(bindings: tuple[checked.Binding, ...], body: checked.Expression) -> checked.Expression:
+    """Return `exists bindings: body`, or the body if there are none."""
+    return checked.Quantified("exists", bindings, body, body.span) if bindings else body
 
 
 def _arguments(
@@ -111,12 +125,13 @@ def _require_channel(
     )
 
 
-def _require_role(
+def require_role(
     place: Surroundings,
     node: tree.SentExpression,
     subject: checked.Request | checked.Output,
     at: checked.Expression | None,
 ) -> None:
+    """Report it if no such node handles the request or makes the output."""
     verb = "handles request" if isinstance(subject, checked.Request) else "makes output"
     if any(at is None or agree(at.type, role) for role in subject.roles):
         return
@@ -156,16 +171,10 @@ def in_flight(place: Surroundings, node: tree.SentExpression) -> checked.Message
 def pattern(
     place: Surroundings, node: tree.SentExpression, message: checked.Message
 ) -> tuple[checked.Sent, tuple[checked.Binding, ...]] | None:
-    """Return the pattern of `pending M(…)`, and a variable for each `_` inside an argument."""
+    """Return the pattern of `pending M(…)` like `event`; None after an error."""
     mark = len(place.diagnostics.items)
-    wildcards: list[checked.Binding] = []
-    arguments = _arguments(replace(place, wildcards=wildcards), node, message)
-    sender = None if node.sender is None else _node(place, node.sender)
-    receiver = None if node.receiver is None else _node(place, node.receiver)
-    _require_channel(place, node, message, sender, receiver)
-    if len(place.diagnostics.items) > mark:
-        return None
-    return checked.Sent(message, arguments, sender, receiver, node.span), tuple(wildcards)
+    found = event(place, node, message)
+    return None if len(place.diagnostics.items) > mark else found
 
 
 def copies(place: Surroundings, node: tree.SentExpression, *, binds: bool = True) -> Copies | None:
@@ -179,7 +188,7 @@ def copies(place: Surroundings, node: tree.SentExpression, *, binds: bool = True
     if found is None:
         place.scope.forgiven.update(mentions(node))
         return None
-    event, wildcards = found
+    written, wildcards = found
     bindings: list[checked.Binding] = []
     conditions: list[checked.Expression] = []
 
@@ -197,15 +206,13 @@ def copies(place: Surroundings, node: tree.SentExpression, *, binds: bool = True
         bindings.append(place.scope.anonymous("field", value.type, value.span))
         field = checked.Local(bindings[-1], value.span)
         equal = checked.Compare("=", field, value, value.span)
-        conditions.append(
-            checked.Quantified("exists", hidden, equal, value.span) if hidden else equal
-        )
+        conditions.append(for_some(hidden, equal))
         return field
 
-    arguments = tuple(map(whole, event.arguments))
-    sender, receiver = whole(event.sender), whole(event.receiver)
-    event = checked.Sent(event.subject, arguments, sender, receiver, event.span)
-    return tuple(bindings), event, conditions
+    arguments = tuple(map(whole, written.arguments))
+    sender, receiver = whole(written.sender), whole(written.receiver)
+    copy = checked.Sent(written.subject, arguments, sender, receiver, node.span)
+    return tuple(bindings), copy, conditions
 
 
 def _bind_new(

@@ -25,11 +25,12 @@ from accordant.check import (
     lists,
     maps,
     numerals,
+    operations,
     operators,
     patterns,
     spellings,
 )
-from accordant.check.declarations import kind_of
+from accordant.check.declarations import is_object, kind_of
 from accordant.check.failure import ERROR, agree, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.suggestions import NOTHING, suggest
@@ -156,6 +157,8 @@ class Expressions(Surroundings):
                 return generators.comprehension(self, node)
             case tree.SentExpression(kind="pending"):
                 return links.pending(self, node)
+            case tree.SentExpression(kind="invoked" | "linearized"):
+                return operations.operation(self, node)
             case tree.SentExpression():
                 return formulas.sent(self, node)
             case tree.SurvivesExpression():
@@ -219,6 +222,9 @@ class Expressions(Surroundings):
             self.wildcards.append(self.scope.anonymous("any", hint, node.span))
             return checked.Local(self.wildcards[-1], node.span)
         if name == "self" and self.role is not None:
+            if is_object(self.symbols.declarations.names[self.role.name]):
+                help_ = "if an operation depends on a node, make that a field of the request"
+                return self.error(Code.BAD_OBJECT, "an object is not a node", node.span, help_)
             uses.word(node.name, self.role)
             return checked.SelfNode(self.role, node.span)
         if name == "zero":
@@ -276,6 +282,10 @@ class Expressions(Surroundings):
         declaration = self.symbols.declarations.names.get(name)
         self.symbols.declarations.note(node.name)
         match declaration:
+            case tree.RoleDeclaration(sequential=True):
+                message = f"`{name}` is an object, not a value"
+                help_ = f"a formula can read its variables: `{name}.VARIABLE`"
+                return self.error(Code.UNKNOWN_NAME, message, node.span, help_)
             case tree.RoleDeclaration(single=True):
                 return checked.SingleNode(RoleType(name, declaration.span), node.span)
             case tree.RoleDeclaration() if isinstance(hint, RoleType):

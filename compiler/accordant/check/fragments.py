@@ -30,6 +30,8 @@ def among(fragment: tree.Protocol, whole: tree.Protocol) -> tree.Protocol:
         match declaration, part:
             case tree.RoleDeclaration(), tree.RoleDeclaration() | None:
                 found.append(_role(declaration, part))
+            case tree.PropertyDeclaration(kind="linearizable"), None:
+                found.append(declaration)
             case tree.PropertyDeclaration() | tree.ScenarioDeclaration(), None:
                 pass
             case tree.DefinitionDeclaration(), None:

@@ -107,7 +107,7 @@ class _HandlerCheck:
         reply_to = sender
         if event is None and node.event.kind == "message":
             reply_to = code.scope.anonymous("_", ERROR, node.event.span)
-        body = Statements(self.symbols, self.type, code, reply_to).block(node.body)
+        body = Statements(self.symbols, self.type, code, reply_to, event=event).block(node.body)
         check_choices(guard, body, self.symbols.diagnostics)
         check_extremes(guard, body, self.symbols.diagnostics)
         body = resolve_loops(body, code.scope, self.symbols.diagnostics)

@@ -74,18 +74,12 @@ def _pattern(
     return None if message is None else events.pattern(place, node, message)
 
 
-def _for_some(
-    bindings: tuple[checked.Binding, ...], body: checked.Expression
-) -> checked.Expression:
-    return checked.Quantified("exists", bindings, body, body.span) if bindings else body
-
-
 def pending(place: Surroundings, node: tree.SentExpression) -> checked.Expression:
     """Return `pending M(…) from a to b`."""
     found = _pattern(place, node)
     if found is None:
         return failure(node.span)
-    return _for_some(found[1], checked.Pending(found[0], node.span))
+    return events.for_some(found[1], checked.Pending(found[0], node.span))
 
 
 def repeated(place: Surroundings, node: tree.SentExpression, span: Span) -> checked.Expression:
@@ -202,7 +196,7 @@ def ahead(place: Surroundings, node: tree.BinaryExpression) -> checked.Expressio
             end = checked.Local(hidden[-1], node.span)
         nodes.append(end)
     first, second = (replace(event, sender=nodes[0], receiver=nodes[1]) for event in sides)
-    return _for_some(hidden, all_of((*equal, checked.Ahead(first, second, node.span))))
+    return events.for_some(hidden, all_of((*equal, checked.Ahead(first, second, node.span))))
 
 
 def _is_on(event: checked.Sent, channel: checked.Channel) -> bool:

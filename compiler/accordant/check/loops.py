@@ -242,6 +242,9 @@ def _forbid(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> No
                 what = f"`{statement.keyword}`"
             case checked.Assume():
                 what = "`assume`"
+            case checked.Linearize():
+                what = "`linearize`"
+                help_ = "iterations run in parallel, and points need an order: mark one per step"
             case checked.PickFrom() | checked.PickAbove():
                 what = "`pick`"
             case (
@@ -302,6 +305,7 @@ def _writes(
                 | checked.Require()
                 | checked.Assert()
                 | checked.Assume()
+                | checked.Linearize()
             ):
                 for block in walk.inner_blocks(statement):
                     found += _writes(block, names, diagnostics)

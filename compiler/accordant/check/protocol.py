@@ -12,7 +12,7 @@ from typing import Literal, cast
 
 from msgspec.structs import replace
 
-from accordant.check import arithmetic, checked, clocks, links
+from accordant.check import arithmetic, checked, clocks, links, objects
 from accordant.check.byzantine import check_speaks_of_correct_nodes, most_faulty
 from accordant.check.constants import assumption
 from accordant.check.declarations import Declarations, gather
@@ -92,6 +92,7 @@ def survey(
         result = replace(result, integers=uses_integers(result))
         check_finiteness(result, found)
         check_handlers(result, found)
+        objects.check_marked(result, found)
     diagnostics.items.extend(found.sorted())
     if found.has_errors:
         return None, final.declarations
@@ -151,8 +152,10 @@ class _ProtocolCheck:
         network = links.network(self.protocol, self.diagnostics)
         self._signatures(network)
         self._constants()
-        for role in self.declarations.roles():
+        sequential = [objects.plain(d, self.diagnostics) for d in self.declarations.objects()]
+        for role in (*self.declarations.roles(), *sequential):
             self._role_parts(role)
+        self.symbols.claims += objects.claims(self.symbols)
         ghosts = self._ghosts()
         parameters = self._parameters()
         quorums = self._quorums()
@@ -161,7 +164,12 @@ class _ProtocolCheck:
             if isinstance(declaration, tree.DefinitionDeclaration):
                 self._definition(declaration, declaration.name.span)
         roles = tuple(self._role(role) for role in self.declarations.roles())
-        properties = [self._property(p) for p in self.declarations.properties.values()]
+        specifications = tuple(map(self._object, sequential))
+        properties = [
+            self._property(p)
+            for p in self.declarations.properties.values()
+            if p.kind != "linearizable"
+        ]
         scenarios = [scenario(self.symbols, d) for d in self.declarations.scenarios.values()]
         self._routines.finish()
         definitions = tuple(
@@ -197,6 +205,8 @@ class _ProtocolCheck:
             network=network,
             clocks=clocks.declared(self.protocol, self.diagnostics),
             constants=tuple(self.symbols.constants.values()),
+            objects=specifications,
+            linearizables=tuple(self.symbols.claims),
         )
         del self.symbols.definition, self.symbols.routine  # cycles would wait for the collector
         return result
@@ -468,6 +478,13 @@ class _ProtocolCheck:
             span=role.span,
             stops=role.stops,
         )
+
+    def _object(self, declaration: tree.RoleDeclaration) -> checked.Role:
+        mark = len(self.diagnostics.items)
+        found = self._role(declaration)
+        if len(self.diagnostics.items) == mark and not self._routines.failed:
+            objects.check_operations(found, self.diagnostics)
+        return found
 
     def _initial_state(self, role: tree.RoleDeclaration) -> str | None:
         """Return the initial state; report it if there is not exactly one."""

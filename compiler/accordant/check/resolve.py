@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import assert_never
 
 from accordant.check import checked
-from accordant.check.declarations import Declarations, kind_of
+from accordant.check.declarations import Declarations, is_object, is_role, kind_of
 from accordant.check.failure import ERROR, broken
 from accordant.check.suggestions import suggest, suggest_or_list
 from accordant.check.types import (
@@ -63,7 +63,9 @@ class Types:
 
     def is_type(self, name: str) -> bool:
         """Whether `name` names a type."""
-        return name == "bool" or isinstance(self.declarations.names.get(name), _TYPE_DECLARATIONS)
+        declaration = self.declarations.names.get(name)
+        is_declared = isinstance(declaration, _TYPE_DECLARATIONS) and not is_object(declaration)
+        return name == "bool" or is_declared
 
     def named(self, name: tree.Name) -> Type:
         """Return the type called `name`; report it if there is none."""
@@ -90,7 +92,7 @@ class Types:
                     tuple(dict.fromkeys(member.text for member in members)),
                     declaration.span,
                 )
-            case tree.RoleDeclaration():
+            case tree.RoleDeclaration(sequential=False):
                 resolved = RoleType(name.text, declaration.span)
             case tree.QuorumDeclaration(role=of):
                 counted = self._counted(of)
@@ -171,7 +173,7 @@ class Types:
         return RecordType(declaration.name.text, fields, declaration.span)
 
     def _unknown_type(self, name: tree.Name) -> Type:
-        known = [n for n, d in self.declarations.names.items() if isinstance(d, _TYPE_DECLARATIONS)]
+        known = [n for n in self.declarations.names if self.is_type(n)]
         self.declarations.uses.unknown(name, ["bool", "int", *known])
         help_ = suggest(name.text, ["bool", "int", *known])
         if name.text in _NUMBER_WORDS:
@@ -196,7 +198,7 @@ class Types:
         """
         self.declarations.note(name)
         declaration = self.declarations.names.get(name.text)
-        if isinstance(declaration, tree.RoleDeclaration):
+        if is_role(declaration):
             return RoleType(name.text, declaration.span)
         known = [*(role.name.text for role in self.declarations.roles()), *others]
         self.declarations.uses.unknown(name, known)

@@ -35,6 +35,11 @@ class Routines:
         self._open: list[tuple[str, str]] = []
         self._held: list[Diagnostic] = []
 
+    @property
+    def failed(self) -> bool:
+        """Whether one that was checked so far has errors."""
+        return None in self._checked.values()
+
     def finish(self) -> None:
         """Check those that nothing has used, and report the errors in all."""
         for declaration in self._symbols.declarations.names.values():

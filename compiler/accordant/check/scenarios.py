@@ -426,7 +426,7 @@ class _ScenarioCheck:
         known = {
             property_: d
             for property_, d in self.symbols.declarations.properties.items()
-            if d.kind in ("safety", "invariant")
+            if d.kind in ("safety", "invariant", "linearizable")
         }
         if name.text not in known:
             self.symbols.declarations.uses.unknown(name, known)

@@ -5,7 +5,17 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import assert_never
 
-from accordant.check import assignments, calls, checked, clears, exhaustive, formulas, picks, walk
+from accordant.check import (
+    assignments,
+    calls,
+    checked,
+    clears,
+    exhaustive,
+    formulas,
+    operations,
+    picks,
+    walk,
+)
 from accordant.check.expressions import Expressions
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mentions import nodes
@@ -32,7 +42,7 @@ class Statements:
     """Checks the statements of one handler of `role`.
 
     `sender` is the node that a reply goes to; None where the event is not a message. `ghostly`: the
-    statements depend on a condition that code can't evaluate.
+    statements depend on a condition that code can't evaluate. `event` is that of the handler.
     """
 
     symbols: Symbols
@@ -40,6 +50,7 @@ class Statements:
     code: Expressions
     sender: checked.Binding | None
     ghostly: bool = False
+    event: checked.Event | None = None
 
     def block(self, body: tuple[tree.Statement, ...]) -> tuple[checked.Statement, ...]:
         """Return a block's statements; the names it binds are forgotten at its end."""
@@ -110,6 +121,8 @@ class Statements:
                 return self._assert(node)
             case tree.Assume(condition=condition):
                 return checked.Assume(self.code.as_formula().check(condition, BOOL), node.span)
+            case tree.Linearize():
+                return operations.linearize(self.code.as_formula(), node, self.event)
             case _:
                 assert_never(node)
 
@@ -156,14 +169,14 @@ class Statements:
         return None
 
     def _is_ghost_only(self, node: tree.If) -> bool:
-        """Whether an `if` does nothing but assign ghosts and assert, so it needs no code."""
+        """Whether an `if` only assigns ghosts, asserts and linearizes, so it needs no code."""
         for written in statements((node,)):
             statement = assignments.desugared(self.code, written)
             if isinstance(statement, tree.Assign | tree.Clear):
                 if not assignments.is_to_ghost(self.code, statement):
                     return False
             elif not isinstance(
-                statement, tree.If | tree.Match | tree.Let | tree.For | tree.Assert
+                statement, tree.If | tree.Match | tree.Let | tree.For | tree.Assert | tree.Linearize
             ):
                 return False
         return not any(isinstance(part, tree.AskExpression) for part in nodes(node))

@@ -47,6 +47,7 @@ class Symbols:
     variables: dict[str, dict[str, checked.Variable]] = field(default_factory=dict)
     ghosts: dict[str, checked.Variable] = field(default_factory=dict)
     constants: dict[str, checked.Variable] = field(default_factory=dict)
+    claims: list[checked.Linearizable] = field(default_factory=list)
     states: dict[str, dict[str, checked.State]] = field(default_factory=dict)
     definition: Callable[[tree.DefinitionDeclaration, Span], checked.Definition | None] = field(
         default=lambda _declaration, _use: None

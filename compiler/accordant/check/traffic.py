@@ -46,6 +46,7 @@ def statements(body: tuple[tree.Statement, ...]) -> Iterator[tree.Statement]:
                 | tree.Require()
                 | tree.Assert()
                 | tree.Assume()
+                | tree.Linearize()
             ):
                 pass
             case _:

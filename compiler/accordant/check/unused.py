@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from accordant.check import checked
-from accordant.check.declarations import Declarations, routines_of
+from accordant.check.declarations import Declarations, is_role, routines_of
 from accordant.check.mentions import mentions
 from accordant.check.traffic import handlers, statements_of
 from accordant.diagnostics import Code, Diagnostics
@@ -29,13 +29,13 @@ def report_unused(
     for role in declarations.roles():
         _timers(role, diagnostics)
     mentioned = Counter(mentions(declarations.protocol))
-    for role in declarations.roles():
+    for role in (*declarations.roles(), *declarations.objects()):
         for routine in routines_of(role):
             if mentioned[routine.name.text] == 1:
                 message_ = f"`{routine.name.text}` is never used"
                 diagnostics.warning(Code.UNUSED_NAME, message_, routine.name.span)
     for name, declaration in declarations.names.items():
-        quiet = isinstance(declaration, tree.RoleDeclaration) or (
+        quiet = is_role(declaration) or (
             isinstance(declaration, tree.SignatureDeclaration)
             and declaration.kind in ("message", "request")
         )

@@ -82,6 +82,8 @@ class Code(Enum):
     BAD_TEMPORAL = "E327"
     BAD_LINKS = "E328"
     BAD_CLOCKS = "E329"
+    BAD_OBJECT = "E330"
+    BAD_LINEARIZATION = "E331"
     # Quorums and assumptions.
     NOT_LINEAR = "E401"
     BAD_THRESHOLD = "E402"

@@ -13,6 +13,7 @@ from typing import TypeAlias, TypeVar, cast
 
 from lark import Token, Tree, v_args
 from lark.tree import Meta
+from msgspec.structs import replace
 
 from accordant.diagnostics import Source, Span
 from accordant.syntax import tree
@@ -299,6 +300,18 @@ class Builder(ExpressionBuilder):
 
     eventuality = possibility
 
+    def linearizable(
+        self,
+        meta: Meta,
+        name: tree.Name,
+        above: str | None,
+        object: tree.Name,
+        by: tree.Name | None,
+        below: str | None,
+    ) -> tree.PropertyDeclaration:
+        body, span = tree.NameExpression(object, object.span), self._span(meta)
+        return tree.PropertyDeclaration("linearizable", name, body, above or below, span, by=by)
+
     def progress(
         self, meta: Meta, before: tree.Expression, leads: Token, to: Token, after: tree.Expression
     ) -> tree.BinaryExpression:
@@ -373,6 +386,12 @@ class Builder(ExpressionBuilder):
             tuple(part for part in parts if isinstance(part, tree.FunctionDeclaration)),
             tuple(part for part in parts if isinstance(part, tree.ProcedureDeclaration)),
         )
+
+    def sequential_object(
+        self, meta: Meta, name: tree.Name, *parts: object
+    ) -> tree.RoleDeclaration:
+        role = self.role(meta, name, *parts)
+        return replace(role, single=True, never_crashes=True, sequential=True)
 
     def single(self, meta: Meta) -> Clause:
         return Clause("single")
@@ -536,6 +555,9 @@ class Builder(ExpressionBuilder):
 
     def assume(self, meta: Meta, condition: tree.Expression) -> tree.Assume:
         return tree.Assume(condition, self._span(meta))
+
+    def linearize(self, meta: Meta, operation: tree.Expression | None) -> tree.Linearize:
+        return tree.Linearize(operation, self._span(meta))
 
     def perform(
         self, meta: Meta, name: tree.Name, arguments: tuple[tree.Expression, ...]

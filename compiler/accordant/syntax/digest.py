@@ -24,6 +24,7 @@ _NAMES: Final = frozenset(
     | {"LIST", "UNION", "MATCH", "CASE", "PASS", "BEFORE"}
     | {"NETWORK", "FIFO", "ONCE", "RELIABLE", "UNRELIABLE", "PENDING"}
     | {"CLOCKS", "DRIFT", "PERCENT", "PPM"}
+    | {"OBJECT", "LINEARIZABLE", "LINEARIZE", "INVOKED", "LINEARIZED"}
 )
 """Words that became keywords after nodes had stored digests of specs that use them as names."""
 

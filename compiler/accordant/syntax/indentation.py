@@ -62,7 +62,7 @@ class Problem(StrEnum):
 
 CLOSING = {"LPAR": "RPAR", "LSQB": "RSQB", "LBRACE": "RBRACE"}
 
-BLOCKS = ["role", "scenario"]
+BLOCKS = ["role", "scenario", "object"]
 """First words of the declarations that have lines of their own in them."""
 
 FLAT = ["protocol", *(word for word in DECLARATION_WORDS if word not in BLOCKS)]
@@ -84,7 +84,7 @@ _CLAUSES = {"ON": {"FROM", "WHEN"}, "PICK": {"WHERE"}, "CLEAR": {"WHERE"}, "SEND
 """By what a line begins with, the words that go on with it."""
 
 _OPENERS = frozenset([*DECLARATION_WORDS, *ROLE_WORDS, "if", "for"])
-_IN_FIRST_COLUMN = frozenset(["network", "clocks"])
+_IN_FIRST_COLUMN = frozenset(["network", "clocks", "object", "linearizable"])
 """Openers that are common names elsewhere, so that a continued line may begin with one."""
 
 

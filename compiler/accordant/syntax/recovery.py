@@ -35,6 +35,7 @@ from accordant.syntax.words import (
 MISTAKE = "MISTAKE"
 MISTAKEN = {
     "ROLE": "MISTAKEN_ROLE",
+    "OBJECT": "MISTAKEN_ROLE",
     "SCENARIO": "MISTAKEN_SCENARIO",
     "STATE": "MISTAKEN_STATE",
     "ON": "MISTAKEN_HANDLER",

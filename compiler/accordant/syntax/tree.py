@@ -597,6 +597,13 @@ class Assume(Struct, frozen=True):
     span: Span
 
 
+class Linearize(Struct, frozen=True):
+    """`linearize` or `linearize e`."""
+
+    operation: Expression | None
+    span: Span
+
+
 class Perform(Struct, frozen=True):
     """`p(a, b)`: a call of a procedure."""
 
@@ -623,6 +630,7 @@ Statement: TypeAlias = Union[
     "Require",
     "Assert",
     "Assume",
+    "Linearize",
 ]
 
 
@@ -776,6 +784,7 @@ class PropertyDeclaration(Struct, frozen=True):
 
     `eventually p: a leads to b` has the body `a implies b`, under the same quantifiers. `without`
     has the roles that this or a `possible` does without, and the timers that this does.
+    `linearizable p: Object by field` has the name of the object as its body.
     """
 
     kind: str
@@ -784,6 +793,7 @@ class PropertyDeclaration(Struct, frozen=True):
     doc: str | None
     span: Span
     without: tuple[Name, ...] = ()
+    by: Name | None = None
 
 
 class VariableDeclaration(Struct, frozen=True):
@@ -853,7 +863,8 @@ class RoleDeclaration(Struct, frozen=True):
     """`role R:`, `role R single:`, `role R never crashes:`.
 
     `durable_state` is the span of the line `durable state`, if there is one: the role's
-    present state then survives a crash.
+    present state then survives a crash. With `sequential` it is `object O:`, which has the body of
+    a role.
     """
 
     name: Name
@@ -869,6 +880,7 @@ class RoleDeclaration(Struct, frozen=True):
     stops: bool = False
     functions: tuple[FunctionDeclaration, ...] = ()
     procedures: tuple[ProcedureDeclaration, ...] = ()
+    sequential: bool = False
 
 
 # --- scenarios -------------------------------------------------------------------------

@@ -32,18 +32,18 @@ RESERVED = words(
 DECLARATION_WORDS = words(
     "opaque ordered counter enum record message request output ask parameter quorum "
     "byzantine fact definition ghost safety invariant possible eventually role scenario assume "
-    "function const import union network clocks"
+    "function const import union network clocks object linearizable"
 )
 ROLE_WORDS = words("durable const ghost timer state on function procedure")
 STATEMENT_WORDS = words(
     "if elif else for let clear send reply broadcast become output pick arm disarm require assert "
-    "assume unreachable match case pass"
+    "assume unreachable match case pass linearize"
 )
 OTHER_WORDS = words(
     "protocol owned by of single never crashes stops without after to initial from when where "
     "timeout start recover requested sent at total survives option set list map "
     "with expect violation crash forge most leads idle volatile before "
-    "fifo once reliable unreliable pending drift percent ppm"
+    "fifo once reliable unreliable pending drift percent ppm invoked linearized"
 )
 
 FUNCTIONS = (
@@ -117,7 +117,7 @@ RESERVED_TYPES = frozenset(word.upper() for word in RESERVED)
 _PREFIXES = frozenset({"TOTAL", "SENT", "REQUESTED", "OUTPUT", "ASK"})
 
 # Like those, but also common as names of variables and procedures, at the beginning of a line too.
-_EVENT_PREFIXES = frozenset({"PENDING"})
+_EVENT_PREFIXES = frozenset({"PENDING", "INVOKED", "LINEARIZED"})
 _INFIXES = frozenset({"BEFORE", "LEADS", "OF"})
 
 # These go on with a phrase that has begun, so a keyword before them is a name.
@@ -161,6 +161,8 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
         return follower.type != "LPAR" and (not can_be_name(follower) or follower.type in _LINKS)
     if word in _EVENT_PREFIXES:
         return not can_be_name(follower) or follower.type in _LINKS | _INFIXES
+    if word == "LINEARIZE":  # `linearize(e)` is a call, which the checker reads as the statement
+        return follower.type not in {"_NEWLINE", "DOC", "INT"} and not can_be_name(follower)
     if word == "PASS":
         return follower.type not in {"_NEWLINE", "DOC"}
     if word == "MATCH":
