@@ -43,7 +43,7 @@ from accordant.model.layout import (
 )
 from accordant.model.sorts import DeclaredSort, EnumSort, IntegerSort, OrderedSort, SetSort
 from accordant.model.substitute import bound_variables
-from accordant.model.system import Action, Axiom, Content, Model, Property, Update
+from accordant.model.system import Action, Axiom, Content, Model, Property, Ticked, Update
 from accordant.model.term import (
     BOOL,
     INT,
@@ -97,7 +97,8 @@ class Abstraction:
         self.ones: dict[Sort, Symbol] = {}
         self.symbols = {s: self._symbol(s) for s in model.symbols if s.kind != "parameter"}
         self._concrete = {abstract: symbol for symbol, abstract in self.symbols.items()}
-        self._actions = tuple(_Translation(self, a.name).action(a) for a in model.actions)
+        steps = (action for action in model.actions if not isinstance(action.trigger, Ticked))
+        self._actions = tuple(_Translation(self, a.name).action(a) for a in steps)
         self._initial = tuple(map(_Translation(self, "").initial, model.initial))
 
     def sort(self, place: Hashable) -> Sort:
@@ -167,6 +168,7 @@ class Abstraction:
             requests=tuple(map(self._signature, model.requests)),
             outputs=tuple(map(self._signature, model.outputs)),
             timers=(),
+            clocks=None,
         )
 
     def _declaration(self, declaration: DeclaredSort) -> DeclaredSort:

@@ -88,7 +88,8 @@ def _has_one_order(term: Sum) -> bool:
 
 
 def total(parts: Iterable[tuple[Term, int]]) -> Term:
-    total: Term = ZERO
+    """Return the sum of multiples of terms."""
+    found: Term = ZERO
     for term, c in parts:
-        total = arithmetic("+", total, arithmetic("*", term, Number(c)))
-    return total
+        found = arithmetic("+", found, arithmetic("*", term, Number(c)))
+    return found

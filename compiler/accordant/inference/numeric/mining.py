@@ -29,6 +29,7 @@ from accordant.inference.numeric.linear import comparison, merged
 from accordant.inference.numeric.relations import Relations
 from accordant.inference.numeric.table import Form, form_of, negated
 from accordant.inference.numeric.templates import direction, is_count
+from accordant.model.clocks import rounded
 from accordant.model.term import (
     ONE,
     TRUE,
@@ -133,10 +134,11 @@ class Miner:
                     if sheet.rows:
                         _FrameMiner(self, sheet).plain()
             self._relate_further()
+        sayable = templates.are_flat and templates.model.clocks is None
         self.candidates[old:] = [
             one
             for one in self.candidates[old:]
-            if one.conclusion != TRUE and (templates.are_flat or self._is_useful(one))
+            if one.conclusion != TRUE and (sayable or self._is_useful(one))
         ]
 
     def _is_useful(self, candidate: Candidate) -> bool:
@@ -394,6 +396,8 @@ class _FrameMiner:
                 case Apply(symbol=symbol) if symbol.kind == "parameter":
                     yield ((i, -1),), _Bound(0, None)
                 case Operation(operator="length"):
+                    yield ((i, -1),), _Bound(0, None)
+                case term if rounded(term):
                     yield ((i, -1),), _Bound(0, None)
                 case term if is_count(term):
                     yield ((i, -1),), _Bound(0, None)

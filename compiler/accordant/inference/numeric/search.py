@@ -16,6 +16,7 @@ from accordant.inference.numeric.houdini import Houdini
 from accordant.inference.numeric.lengths import Lengths
 from accordant.inference.numeric.mining import Miner
 from accordant.inference.numeric.templates import Templates
+from accordant.inference.numeric.timed import TimedMiner
 from accordant.inference.numeric.walks import Walks
 from accordant.inference.search.cti import Claim
 from accordant.model.forms import rebuild
@@ -104,12 +105,16 @@ class NumericSearch:
         houdini.false = {
             c for c in houdini.wanted if not isinstance(c, Lemma) and c.name in self._broken
         }
-        miner = Miner(Samples(self._templates, states, self._seed), self._deadline)
+        samples = Samples(self._templates, states, self._seed)
+        miner, about_time = Miner(samples, self._deadline), list[Candidate]()
+        timed = None if model.clocks is None else TimedMiner(samples, self._deadline)
         houdini.dropped = dict.fromkeys(houdini.false)
         for level in (PLAIN, GUARDED) if len(houdini.false) < len(houdini.wanted) else ():
             miner.mine(level)
-            self._candidates = [c for c in miner.candidates if c.level <= level]
-            wait = level == PLAIN and self._templates.collections  # lengths alone say little
+            about_time += () if timed is None else timed.mine(level)
+            self._candidates = [c for c in (*miner.candidates, *about_time) if c.level <= level]
+            # Without arithmetic, little can be said of lengths and nothing of time.
+            wait = level == PLAIN and (self._templates.collections or about_time)
             if self._suffice() or (not wait and self._add_hints() and self._suffice()):
                 return
 

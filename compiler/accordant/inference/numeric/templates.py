@@ -24,7 +24,7 @@ from accordant.model.forms import instantiate, rebuild
 from accordant.model.layout import leaves
 from accordant.model.operations import get, length
 from accordant.model.sorts import MapSort
-from accordant.model.system import Action, Model
+from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import (
     BOOL,
     INT,
@@ -99,6 +99,8 @@ class Templates:
         self._known: set[Term] = set()
         written = [*dict.fromkeys(part for term in _expressions(model) for part in subterms(term))]
         self.literals = sorted({abs(t.value) for t in written if isinstance(t, Number)} | {0, 1})
+        if model.clocks is not None:
+            self.literals = [n for n in self.literals if n == 0 or n % model.clocks.units]
         stored = [s for s in model.symbols if s.holder or s.kind in ("variable", "parameter")]
         entries = [*self._entries()]
         held = [*map(self.atom, stored), *(Var("x", sort) for sort in self.collections), *entries]
@@ -107,7 +109,12 @@ class Templates:
         self.values = self._made(
             (t for t in held if t.sort not in (BOOL, *self.computed)), "stored"
         )
+        clocks = model.clocks
+        readings = (
+            [clocks.reading(*self.atom(c).arguments) for c in clocks.clocks] if clocks else []
+        )
         self.quantities = [
+            *self._made(readings, "stored"),
             *self._made((term for term in held if term.sort == INT), "stored"),
             *self._made(map(length, wholes), "stored"),
             *self._made(filter(_is_quantity, written), "written"),
@@ -229,7 +236,7 @@ class Templates:
 
     def _sums(self, stored: Sequence[Symbol]) -> Iterator[Term]:
         """Yield sums of integers, sizes of sets, and numbers of nodes in each state."""
-        for symbol in stored:
+        for symbol in (s for s in stored if s.kind not in ("clock", "deadline")):
             atom = self.atom(symbol)
             if symbol.result == INT:
                 for term in (atom, *_diagonals(atom)):
@@ -297,7 +304,7 @@ def _diagonals(atom: Apply) -> Iterator[Apply]:
 def _expressions(model: Model) -> Iterator[Term]:
     yield from (property_.formula for property_ in model.properties)
     yield from (update.value for update in model.initial)
-    for action in model.actions:
+    for action in (a for a in model.actions if not isinstance(a.trigger, Ticked)):
         yield action.guard
         yield from (assertion.formula for assertion in action.assertions)
         yield from (update.value for update in action.updates)

@@ -128,9 +128,7 @@ class TimedMiner:
         """Yield that what holds of the sender of a grant holds of all members of some quorum."""
         model, frame = self.templates.model, self._frame(window)
         for member, grant, sender in dict.fromkeys(window.quorums):
-            senders = (
-                a for a in model.actions if any(s.symbol in a.changed for s in grant.source)
-            )
+            senders = (a for a in model.actions if any(s.symbol in a.changed for s in grant.source))
             if not isinstance(sender, Var) or not any(s.symbol.is_history for s in grant.source):
                 continue
             read = {s for action in senders for s in symbols_of(action.guard) | action.changed}
@@ -166,7 +164,8 @@ class TimedMiner:
             if isinstance(atom, Apply) and atom.symbol.mutable and atom.symbol.kind != "clock"
         )
         return node in free_variables(part) and all(
-            atom.arguments[:1] == (node,) and (atom.symbol in read or atom.symbol.kind == "deadline")
+            atom.arguments[:1] == (node,)
+            and (atom.symbol in read or atom.symbol.kind == "deadline")
             for atom in atoms
         )
 
@@ -187,7 +186,10 @@ class _Frame:
         self._literals: list[_Literal] = []
         for condition in islice(self._conditions(), _CONDITIONS) if inside else ():
             literal = self._literal(condition)
-            self._literals += (literal, _Literal((negation(condition),), self._every ^ literal.rows))
+            self._literals += (
+                literal,
+                _Literal((negation(condition),), self._every ^ literal.rows),
+            )
         self._literals += (self._literal(*parts) for parts in dict.fromkeys(self._outlasted()))
 
     # --- rows and literals --------------------------------------------------------------------
@@ -195,7 +197,10 @@ class _Frame:
     def _drawn(self) -> list[list[tuple[Structure, Row]]]:
         """Return rows within the window, and rows outside it."""
         function, variables = self._samples.function, self._variables
-        given, inside = function(conjunction(self.given), variables), function(self.inside, variables)
+        given, inside = (
+            function(conjunction(self.given), variables),
+            function(self.inside, variables),
+        )
         found: tuple[list[tuple[Structure, Row]], ...] = ([], [])
         for state in self._samples.states:
             self._miner.deadline.check()
@@ -217,7 +222,9 @@ class _Frame:
             known: dict[Term, Value] = {}
             for atom, row in zip(source, rows, strict=True):
                 known.update(zip(atom.arguments, row, strict=True))
-            values = ((known[v],) if v in known else carrier(state, v.sort) for v in self._variables)
+            values = (
+                (known[v],) if v in known else carrier(state, v.sort) for v in self._variables
+            )
             for row in product(*values):
                 if row not in seen:
                     seen.add(row)
@@ -234,7 +241,9 @@ class _Frame:
     def _instances(self, templates: Iterable[Template]) -> Iterator[Term]:
         for template in templates:
             if not has_clock(template.term):
-                choices = ([v for v in self._variables if v.sort == f.sort] for f in template.formals)
+                choices = (
+                    [v for v in self._variables if v.sort == f.sort] for f in template.formals
+                )
                 yield from (template.at(row) for row in product(*choices))
 
     def _conditions(self) -> Iterator[Term]:

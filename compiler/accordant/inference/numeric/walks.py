@@ -15,11 +15,11 @@ from accordant.finite.evaluate import evaluate
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import machine
+from accordant.finite.successors import initial_structure, machine
 from accordant.inference.sampling import sizes
 from accordant.inference.shapes import cases_of, has_variant
 from accordant.model.sorts import IntegerSort, ListSort, SetSort
-from accordant.model.system import Action, Crashed, Forged, Model, Requested, TimedOut
+from accordant.model.system import Action, Crashed, Forged, Model, Requested, Ticked, TimedOut
 from accordant.model.term import INT, Sort, Term, Var
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import small_sets
@@ -55,7 +55,8 @@ class Walks:
         self._cases = {action.name: [*_cases(model, action)] for action in model.actions}
         lists = {declaration.sort for declaration in model.sorts_of(ListSort)}
         self._lists = [s for s in model.symbols if s.result in lists]
-        self._amounts = [s for s in model.symbols if s.result == INT] + self._lists
+        integers = (s for s in model.symbols if s.result == INT)
+        self._amounts = [s for s in integers if s.kind not in ("clock", "start")] + self._lists
         scopes = (
             other for one in sizes.samples(model, scope) for other in (one, *self._varied(one))
         )
@@ -65,7 +66,7 @@ class Walks:
         """Return states of so many walks, or of fewer if time runs out."""
         found: list[Structure] = []
         for _ in range(walks if self._starts else 0):
-            start = self._chance.choice(self._chance.choice(self._starts))
+            start = self._with_clocks(self._chance.choice(self._chance.choice(self._starts)))
             visited = [*self._walk(start)]
             kept = sorted(self._chance.sample(range(len(visited)), min(_KEPT, len(visited))))
             for state in (start, *map(visited.__getitem__, kept)):
@@ -75,6 +76,21 @@ class Walks:
             if deadline.remaining <= 0:
                 break
         return found
+
+    def _with_clocks(self, start: Structure) -> Structure:
+        """Return an initial state in which the clocks are unrelated: some at zero, some far."""
+        layout, chance = self._model.clocks, self._chance
+        if layout is None:
+            return start
+        far = 4 * max(self._literals) * layout.units
+        values = {
+            symbol: {
+                row: chance.choice((0, chance.randrange(far))) for row in start.functions[symbol]
+            }
+            for symbol in layout.starts
+        }
+        rigid = Structure(start.carriers, start.relations, {**start.functions, **values})
+        return initial_structure(self._model, rigid)
 
     def _varied(self, scope: Scope) -> Iterator[Scope]:
         """Yield the instance with other values of the parameters that are used as integers."""
@@ -127,6 +143,8 @@ class Walks:
     ) -> Mapping[Var, Value] | None:
         """Return arguments with which an action is enabled, preferably new ones."""
         chance, inputs = self._chance, self._inputs[action.name]
+        if isinstance(action.trigger, Ticked):
+            return self._tick(action, action.trigger.amount, state)
         for _ in range(_DRAWS if inputs else 1):
             known: dict[Var, Value] = {p: self._input(p.sort, state) for p in inputs}
             for case in map(chance.choice, self._cases[action.name]):
@@ -140,6 +158,15 @@ class Walks:
                 taken.add((action.name, *chosen.values()))
                 return chosen
         return None
+
+    def _tick(self, action: Action, amount: Var, state: Structure) -> Mapping[Var, Value] | None:
+        """Return one of the ticks that model checking tries, or often only a part of it."""
+        ticks = [*self._machine.enabled(action, state, {})]
+        if not ticks:
+            return None
+        tick = self._chance.choice(ticks)
+        part = self._chance.choice((1, 1, self._chance.random(), self._chance.random() ** 4))
+        return {**tick, amount: max(1, int(cast(int, tick[amount]) * part))}
 
     def _input(self, sort: Sort, state: Structure) -> Value:
         if sort == INT:
