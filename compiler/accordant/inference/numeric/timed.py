@@ -54,7 +54,7 @@ _CONDITIONS: Final = 48
 """The most conditions of one window."""
 
 _EVIDENCE: Final = 3
-"""A clause counts only if so many rows would break it if each literal were independent of the rest."""
+"""A clause counts only if so many rows would break it, were its literals independent."""
 
 
 class _Literal(NamedTuple):
@@ -356,7 +356,7 @@ class _Frame:
         )
 
     def candidates(self, level: int) -> Iterator[Candidate]:
-        """Yield the clauses of one level, each with a weaker one in case that it is not inductive."""
+        """Yield the clauses of one level, each with a weaker one in case it is not inductive."""
         for clause in self.clauses(2 if level == PLAIN else 3):
             parts = [part for literal in clause.literals for part in literal.parts]
             if not {*self._extra} <= frozenset[Var]().union(*map(free_variables, parts)):

@@ -209,7 +209,7 @@ class _Finder:
     def _source(
         self, node: Term, end: Term, required: Iterable[Term], literals: Iterable[Term]
     ) -> tuple[Apply, ...] | None:
-        """Return the messages about a window, and atoms that give its integers finitely many values."""
+        """Return a message about a window, and atoms that give its integers their values."""
         templates = self._templates
         atoms = [
             atom
@@ -288,7 +288,7 @@ def _contents(action: Action) -> _Case:
 
 
 def _compared(literal: Term) -> tuple[Term, Term, bool] | None:
-    """Return a comparison with one clock as `node.now < end`, and whether it says or denies that."""
+    """Return a comparison with one clock as `node.now < end`, and whether it affirms that."""
     atom = literal.operand if isinstance(literal, Not) else literal
     if not isinstance(atom, AtMost):
         return None

@@ -1,12 +1,15 @@
-"""Inequalities between clocks as a spec writes them; the inverse of `lower.clock_terms`."""
+"""Clocks and deadlines as a spec writes them; the inverse of `lower.clock_terms`."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 
-from accordant.inference.printing.values import Unsayable
+from accordant.inference.printing.values import Unsayable, Values, some
 from accordant.model.clocks import ClockLayout, is_clock, rounded
-from accordant.model.term import Apply, Arithmetic, AtMost, Ite, Number, Term
+from accordant.model.layout import Product
+from accordant.model.system import Model, TimerLayout
+from accordant.model.term import Apply, Arithmetic, AtMost, Ite, Number, Symbol, Term
 
 
 def written_sides(layout: ClockLayout | None, atom: AtMost) -> tuple[Term, Term]:
@@ -52,3 +55,17 @@ def _unscaled(layout: ClockLayout, term: Term) -> Term:
         case _:
             pass
     raise Unsayable("a fraction of a millisecond")
+
+
+def deadline_atoms(
+    model: Model, values: Values
+) -> dict[Symbol, Callable[[Sequence[str], bool], str]]:
+    """Return for each timer how to state, or deny, a row of its deadline relation."""
+
+    def say(timer: TimerLayout, row: Sequence[str], yes: bool) -> str:
+        node, *columns, deadline = row
+        fields = values.text(Product(timer.fields), columns) if timer.fields else ""
+        return f"deadline({node}.{timer.name}{fields}) {'=' if yes else '!='} {some(deadline)}"
+
+    layout = model.clocks
+    return {layout.deadline_of(t): partial(say, t) for t in model.timers} if layout else {}

@@ -13,6 +13,7 @@ from typing import TypeAlias, assert_never
 
 from accordant.finite.ranges import collection_sorts
 from accordant.inference.pending import Links, has_position
+from accordant.inference.printing.clocks import deadline_atoms, written_sides
 from accordant.inference.printing.pending import PendingPhrases
 from accordant.inference.printing.spec_names import declared_names
 from accordant.inference.printing.values import ANY as ANY
@@ -28,6 +29,7 @@ from accordant.inference.printing.variables import Names as Names
 from accordant.inference.printing.variables import declared as declared
 from accordant.inference.printing.variables import name_variables as name_variables
 from accordant.inference.shapes import tag_sorts, with_blanks
+from accordant.model.clocks import rounded
 from accordant.model.layout import (
     Flat,
     History,
@@ -107,7 +109,7 @@ class Phrases:
         self.reserved = declared_names(model)
         self._whole = Values(model, lambda term: self._value(term, {}))
         self._tags, self._collections = tag_sorts(model), collection_sorts(model)
-        self._atoms: dict[Symbol, _Atom] = {}
+        self._atoms: dict[Symbol, _Atom] = deadline_atoms(model, self._whole)
         self._values: dict[Symbol, Callable[[Sequence[str]], str]] = {}
         self._histories: dict[Symbol, tuple[str, SignatureLayout, History]] = {}
         self._states: set[Symbol] = set()
@@ -257,7 +259,8 @@ class Phrases:
                 return (names[term] if yes else f"not {names[term]}"), NOT
             case Equal(left=left, right=right):
                 return self._equal(left, right, names, yes), COMPARISON
-            case AtMost(left=left, right=right):
+            case AtMost():
+                left, right = written_sides(self.model.clocks, term)
                 low, high = self._value(left, names), self._value(right, names)
                 if isinstance(left, Number) or not (yes or isinstance(right, Number)):
                     return f"{high} {'>=' if yes else '<'} {low}", COMPARISON
@@ -446,11 +449,13 @@ class Phrases:
                 raise Unsayable("a value")
 
     def _arithmetic(self, term: Arithmetic, names: Names) -> str:
+        if (clock := rounded(term)) is not None:
+            return f"{self._value(clock.arguments[0], names)}.now"
         left, right = self._value(term.left, names), self._value(term.right, names)
         additive = term.operator in "+-"
         if _is_additive(term.right):
             right = f"({right})"
-        if isinstance(term.left, Arithmetic) and not additive:
+        if isinstance(term.left, Arithmetic) and not (additive or rounded(term.left)):
             left = f"({left})"
         return f"{right} * {left}" if term.operator == "*" else f"{left} {term.operator} {right}"
 

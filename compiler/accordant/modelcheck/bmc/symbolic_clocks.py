@@ -1,4 +1,4 @@
-"""Round clock values for a solution: clocks start at 0 and ticks are whole milliseconds, if possible."""
+"""Round values in a solution: clocks start at 0 and ticks are whole milliseconds, if possible."""
 
 from __future__ import annotations
 
