@@ -261,6 +261,8 @@ class Scope(Context):
                 return self._sent(expression)
             case checked.Pending() | checked.Ahead():
                 return lower_pending(self, expression, self.records)
+            case checked.Operation():
+                raise AssertionError("`with_marks` has replaced it")
             case checked.Recalled():
                 return recalled(self, expression)
             case checked.CallDefinition(definition=definition, arguments=arguments):

@@ -152,6 +152,8 @@ class HandlerScope(StepScope):
                 asserted = implication(path, self.formula(condition))
                 self._oblige()
                 self._assert(statement.keyword, asserted, span)
+            case checked.Linearize():
+                raise AssertionError("`with_marks` has replaced it")
             case _:
                 assert_never(statement)
 
@@ -391,6 +393,7 @@ class HandlerScope(StepScope):
                     | checked.Require()
                     | checked.Assert()
                     | checked.Assume()
+                    | checked.Linearize()
                 ):
                     raise AssertionError("a statement that the checker keeps out of loops")
                 case _:

@@ -35,6 +35,8 @@ from accordant.lower.forgeries import forgeries
 from accordant.lower.handlers import HandlerScope
 from accordant.lower.limits import limit_size, too_large
 from accordant.lower.links import with_links
+from accordant.lower.marks import with_marks
+from accordant.lower.objects import with_objects
 from accordant.lower.obligations import raising_actions
 from accordant.lower.parameters import parameter_axioms
 from accordant.lower.scenarios import lower_scenario
@@ -83,6 +85,7 @@ def lower(protocol: checked.Protocol) -> Model:
     Raises `SpecError` for what only lowering can see: a value that a loop assigns without
     determining it, and a handler that is too large.
     """
+    protocol = with_marks(protocol)
     storage = build_storage(protocol, _spoken_of(protocol))
     actions: list[Action] = []
     for role in protocol.roles:
@@ -150,7 +153,8 @@ def lower(protocol: checked.Protocol) -> Model:
         timers=tuple(timer for role in protocol.roles for timer in _timers(storage, role)),
     )
     model = with_links(storage, protocol, with_clocks(storage, protocol, model))
-    model = eliminated(storage.shapes, with_histories(storage, model))
+    model = with_objects(storage, protocol, with_histories(storage, model))
+    model = eliminated(storage.shapes, model)
     symbols = tuple(dict.fromkeys((*storage.symbols, *model.symbols)))
     model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=symbols)
     return replace(model, axioms=(*model.axioms, *padding_axioms(model)))

@@ -31,6 +31,7 @@ from accordant.model.clocks import ClockLayout as ClockLayout
 from accordant.model.clocks import Ticked as Ticked
 from accordant.model.layout import Flat, RoleLayout, SignatureLayout
 from accordant.model.links import LinkLayout as LinkLayout
+from accordant.model.objects import Stage
 from accordant.model.scenarios import GivenField as GivenField
 from accordant.model.scenarios import GivenStep as GivenStep
 from accordant.model.scenarios import OpenSteps as OpenSteps
@@ -431,6 +432,35 @@ class TimerLayout(Struct, frozen=True):
     fields: tuple[Flat, ...] = ()
 
 
+class Linearizability(Placed, frozen=True):
+    """`linearizable`: the requests and outputs behave like those of a sequential `object`.
+
+    `initial` defines the object's symbols. Each of `operations` is its action for one request, with
+    one of `outputs` as its effect; none is a step of the protocol. An operation is identified by
+    the field `by`, or else by its node.
+
+    If the spec has linearization points, `marks` is the invariant that implies the claim. It is
+    none of the model's properties, since its violation refutes nothing. `lemma` is an invariant of
+    the ghosts that `stages` lists.
+    """
+
+    name: str
+    object: str
+    by: str | None
+    initial: tuple[Update, ...]
+    operations: tuple[Action, ...]
+    outputs: tuple[str, ...]
+    marks: Property | None = None
+    lemma: Property | None = None
+    stages: tuple[Stage, ...] = ()
+    span: Span | None = None
+
+    @property
+    def requests(self) -> dict[str, Action]:
+        """The object's actions, by the name of their request."""
+        return {a.trigger.request: a for a in self.operations if isinstance(a.trigger, Requested)}
+
+
 # --- the whole -------------------------------------------------------------------------------
 
 
@@ -465,6 +495,7 @@ class Model(Struct, frozen=True):
     links: tuple[LinkLayout, ...] = ()  # only of the messages that are not on default links
     positions: Sort | None = None  # the ordered sort of the positions of pending messages
     clocks: ClockLayout | None = None
+    linearizabilities: tuple[Linearizability, ...] = ()
 
     @property
     def assumed(self) -> tuple[Span, ...]:
@@ -474,6 +505,13 @@ class Model(Struct, frozen=True):
             *(span for span in constants if span is not None),
             *(span for action in self.actions for span in action.assumed),
         )
+
+    @property
+    def with_marks(self) -> Model:
+        """The model with the invariants that prove its marked claims of linearizability."""
+        claims = self.linearizabilities
+        added = [p for c in claims for p in (c.marks, c.lemma) if p and p not in self.properties]
+        return replace(self, properties=(*self.properties, *added)) if added else self
 
     @property
     def without_scenarios(self) -> Model:

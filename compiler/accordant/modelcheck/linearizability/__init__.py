@@ -1,0 +1,1 @@
+"""Linearizability in finite instances: a derived model, and the histories of its executions."""
