@@ -12,7 +12,7 @@ from accordant.model.system import Effect, Elements
 from accordant.model.term import FALSE, Sort, Term, Var
 
 
-class _Query:
+class Query:
     """Maps each solution of `condition` for `variables` to the values of some rows of terms."""
 
     def __init__(
@@ -58,10 +58,10 @@ class Occurrences:
         rows = [() if isinstance(field, Elements) else field for field in effect.fields]
         rows.append(() if to is None or isinstance(to, Sort) else (to,))
         program = Program(parameters, indexes, sizes)
-        self._rounds = _Query(program, parameters, effect.rounds, effect.condition, rows)
+        self._rounds = Query(program, parameters, effect.rounds, effect.condition, rows)
         given = (*parameters, *effect.rounds)
         self._sets = [
-            (index, _Query(Program(given, indexes, sizes), given, field.variables, field.formula))
+            (index, Query(Program(given, indexes, sizes), given, field.variables, field.formula))
             for index, field in enumerate(effect.fields)
             if isinstance(field, Elements)
         ]

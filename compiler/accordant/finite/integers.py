@@ -26,7 +26,8 @@ from accordant.finite.ranges import (
     values_inside,
 )
 from accordant.finite.structure import Row, Structure, Value
-from accordant.model.system import Action, Forged, Model, Requested, TimedOut
+from accordant.finite.timed import timed_symbols
+from accordant.model.system import Action, Forged, Model, Requested, Ticked, TimedOut
 from accordant.model.term import (
     BOOL,
     INT,
@@ -59,7 +60,8 @@ def has_integers(model: Model) -> bool:
 
 def needs_range(model: Model) -> bool:
     """Whether the range matters to an instance: integers are stored or chosen, not only counted."""
-    symbols = (symbol for symbol in model.symbols if symbol.kind != "parameter")
+    timed = timed_symbols(model)
+    symbols = (s for s in model.symbols if s.kind != "parameter" and s not in timed)
     stored = {sort for symbol in symbols for sort in (*symbol.arguments, symbol.result)}
     computed = computed_sorts(model)
     chosen = {v.sort for action in model.actions for v in inputs(action, computed)}
@@ -204,7 +206,7 @@ def _terms(model: Model) -> Iterator[Term]:
     yield from (p.formula for p in model.properties)
     yield from (p.formula for p in model.possibilities)
     yield from (term for e in model.eventualities for term in (e.before, e.after))
-    for action in model.actions:
+    for action in (a for a in model.actions if not isinstance(a.trigger, Ticked)):
         yield action.guard
         yield from (content.formula for content in action.contents)
         yield from (update.value for update in (*action.updates, *action.arming))

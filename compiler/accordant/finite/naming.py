@@ -38,7 +38,7 @@ def prefixes(model: Model) -> Mapping[Sort, str]:
     found: dict[Sort, str] = {}
     for sort in named:
         name = sort.name.lower()
-        others = [other.name.lower() for other in named if other != sort]
+        others = [other.name.lower() for other in named if other not in (sort, model.positions)]
         length = 1
         while length < len(name) and any(o[:length] == name[:length] for o in others):
             length += 1

@@ -6,10 +6,13 @@ execution that is said to happen must be one of the generated code, which asks t
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping
+from collections.abc import Hashable, Mapping, Sequence
+
+from msgspec.structs import replace
 
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
+from accordant.model.forms import numbered, rename
 from accordant.model.system import (
     Action,
     FieldParameters,
@@ -19,7 +22,15 @@ from accordant.model.system import (
     Requested,
     TimedOut,
 )
-from accordant.model.term import Var
+from accordant.model.term import (
+    Var,
+    conjunction,
+    equal,
+    exists,
+    free_variables,
+    implication,
+    negation,
+)
 
 
 class Rivals:
@@ -48,6 +59,36 @@ class Rivals:
             if any(True for _ in self._machine.enabled(earlier, state, known)):
                 return True
         return False
+
+
+def refused(actions: Sequence[Action], last: Action) -> Action:
+    """Return an action, which comes after `actions`, for the case that none accepts its event.
+
+    `Rivals` see to that, except for handlers that ask. Their answers become parameters.
+    """
+    event = (last.node, *event_inputs(last))
+    guard, choices = [last.guard], list(last.choices)
+    for handler in actions:
+        asked = [choice for choice in handler.choices if choice.kind == "ask"]
+        if not asked or (handler.role, _event(handler)) != (last.role, _event(last)):
+            continue
+        own = {p: Var(f"{p.name} of {handler.name}", p.sort) for p in handler.parameters}
+        own |= zip((handler.node, *event_inputs(handler)), event, strict=True)
+        choices += (replace(c, variables=tuple(own[v] for v in c.variables)) for c in asked)
+        given = {*event, *(v for choice in choices for v in choice.variables)}
+        for taker in handler.takers:
+            options = [content for content in taker.contents if content.value is None]
+            shared = taker.definitions_in(taker.guard, *(content.formula for content in options))
+            parts = [implication(exists(c.variables, c.formula), c.formula) for c in options]
+            body = conjunction((taker.guard, *parts, *map(equal, shared, shared.values())))
+            read = free_variables(body)
+            accepts = exists(
+                [p for p in taker.parameters if p in read and own[p] not in given], body
+            )
+            guard.append(negation(rename(accepts, numbered(f"{handler.name} {len(guard)}."), own)))
+    answers = (v for choice in choices[len(last.choices) :] for v in choice.variables)
+    parameters = (*last.parameters, *answers)
+    return replace(last, choices=tuple(choices), parameters=parameters, guard=conjunction(guard))
 
 
 def event_fields(action: Action) -> tuple[FieldParameters, ...]:

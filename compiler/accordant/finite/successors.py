@@ -26,7 +26,8 @@ from accordant.finite.ranges import collection_sorts, each_row, size_of
 from accordant.finite.rigid import rigid_structure, sized_carriers
 from accordant.finite.stepping import Change, Guard, Updates
 from accordant.finite.structure import Row, Structure, Value
-from accordant.model.system import Action, Model
+from accordant.finite.ticks import Ticks
+from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import BOOL, FALSE, Sort, Symbol, Term, Var, free_among, free_variables
 
 __all__ = [
@@ -71,6 +72,7 @@ class Machine:
         self.initial = Initial(model, self._indexes, self._sizes)
         self._assertions: dict[str, dict[str, Compiled]] = {}
         self._properties: dict[str, Compiled] | None = None
+        self._ticks: Ticks | None = None
 
     def compile(self, term: Term, parameters: Sequence[Var] = ()) -> Compiled:
         """Compile any term; it shares its indexes with the rest of the machine."""
@@ -124,6 +126,11 @@ class Machine:
         self, action: Action, structure: Structure, known: Mapping[Var, Value]
     ) -> Iterator[Mapping[Var, Value]]:
         """Yield the assignments of the action's parameters that extend `known`; see `enabled`."""
+        if isinstance(action.trigger, Ticked) and action.trigger.amount not in known:
+            if self._ticks is None:
+                self._ticks = Ticks(self.model, action, self._indexes, self._sizes)
+            yield from (row for row in self._ticks(structure) if known.items() <= row.items())
+            return
         if large := self.large_inputs(action, structure, known.keys()):
             for given in assignments(large):
                 yield from self.enabled(action, structure, {**known, **given})
@@ -160,6 +167,8 @@ class Machine:
         Whether the action is enabled does not depend on them. Where they are few, there are none
         here: it is quicker to go through all at once.
         """
+        if isinstance(action.trigger, Ticked):
+            return {}
         free = self._free.get(action.name)
         if free is None:
             options = (content.formula for content in action.contents if content.value is None)
@@ -220,7 +229,8 @@ def enabled(
     the guard, each once, in an order that the carriers determine.
 
     The contents of options are what the structure says; where there is no content they are
-    the first elements of their carriers, unless `known` has others.
+    the first elements of their carriers, unless `known` has others. Of ticks without a given
+    amount there is a selection; see `ticks`.
     """
     return machine(model).enabled(action, structure, known)
 

@@ -43,8 +43,8 @@ class Room:
 
     def __init__(self, model: Model, actions: Iterable[Action], formula: Term) -> None:
         self._ordered = model.sorts_of(OrderedSort)
-        speech = Speech(frozenset(d.sort for d in self._ordered), empty_before_use(model))
-        self._orders = speech.sorts
+        self._orders, self._positions = frozenset(d.sort for d in self._ordered), model.positions
+        speech = Speech(self._orders - {model.positions}, empty_before_use(model))
         normal = negation_normal(lift_conditionals(formula))
         self._witnesses = speech.witnesses(normal) if self._ordered else 0
         self._new = {d.sort: 1 for d in self._ordered}
@@ -104,6 +104,8 @@ class Room:
         assert self._witnesses is not None
         sort = declaration.sort
         places = [i for i, v in enumerate(state.carriers[sort]) if i >= first and (sort, v) in used]
+        if sort == self._positions:  # a message takes the next one, so no link was ever full
+            return max(places, default=first - 1) + 1 + self._new[sort]
         new = max(self._new[sort], self._witnesses)
         if declaration.next is not None:
             # Values that are not next to each other have to stay apart.

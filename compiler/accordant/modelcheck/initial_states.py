@@ -14,6 +14,7 @@ from accordant.finite.ranges import Range, computed_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure, rigid_structure
+from accordant.finite.ticks import durations
 from accordant.model.sorts import RoleSort
 from accordant.model.system import FaultyLayout, Model
 from accordant.model.term import BOOL, INT, Sort, Symbol, symbols_of
@@ -46,7 +47,22 @@ def starts(
             model, given, parameters=parameters, owners=owners, constants=meaning
         )
         if all(evaluate(formula, rigid, {}) for formula in assumed):
-            yield with_own_integers(initial_structure(model, rigid))
+            yield from _with_offsets(model, with_own_integers(initial_structure(model, rigid)))
+
+
+def _with_offsets(model: Model, start: Structure) -> Iterator[Structure]:
+    """Yield an initial state, and two whose clocks are far apart, ascending and descending."""
+    yield start
+    if model.clocks is None:
+        return
+    rows = [(s, (node,)) for s in model.clocks.starts for node in start.carriers[s.arguments[0]]]
+    gap = 3 * max(durations(model), default=1000) * model.clocks.units
+    for order in (rows, rows[::-1]) if len(rows) > 1 else (rows,) * len(rows):
+        tables: dict[Symbol, dict[Row, Value]] = {symbol: {} for symbol in model.clocks.starts}
+        for number, (symbol, row) in enumerate(order, 1):
+            tables[symbol][row] = number * gap
+        functions = {**start.functions, **tables}
+        yield initial_structure(model, Structure(start.carriers, start.relations, functions))
 
 
 def are_all(
@@ -117,6 +133,9 @@ def _faulty(
 
 
 def _meanings(symbol: Symbol, carriers: Mapping[Sort, Sequence[Value]]) -> Iterator[Meaning]:
+    if symbol.kind == "start":  # of a clock; see `_with_offsets`
+        yield {(node,): 0 for node in carriers[symbol.arguments[0]]}
+        return
     other = (OTHER,) if is_keyed(symbol) else ()
 
     def some(sort: Sort) -> Sequence[Value]:  # no more of a range can be among the first meanings

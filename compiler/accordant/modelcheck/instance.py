@@ -8,6 +8,7 @@ from math import comb
 from typing import assert_never
 
 from accordant.finite.integers import integer_range
+from accordant.finite.links import burst
 from accordant.finite.naming import element_names
 from accordant.finite.ranges import shape_rows, shape_size, with_ranges
 from accordant.finite.structure import Row, Value
@@ -32,6 +33,9 @@ from accordant.model.system import (
     Started,
 )
 from accordant.model.term import BOOL, INT, Sort, Term, Var, symbols_of
+
+_CAPACITY = 3
+"""For how many steps the links have room at first."""
 
 _SETS = 500
 """How many sets of one type there are at most: the small ones."""
@@ -124,6 +128,8 @@ def _size(model: Model, scenario: Scenario, declaration: OrderedSort, further: i
     sort, owner = declaration.sort, declaration.owner
     actions = {action.name: action for action in model.actions}
     given = [step for step in scenario.steps if isinstance(step, GivenStep)]
+    if sort == model.positions:
+        return max(1, burst(model)) * min(len(given) + 1, _CAPACITY) + further
     made = sum(any(_makes(actions[a], declaration) for a in step.actions) for step in given)
     made += sum(
         any(_makes(action, declaration) for action in starting(model, node))

@@ -29,11 +29,16 @@ def chosen(action: Action, arguments: Mapping[Var, Value]) -> dict[Var, Value]:
 
 
 def take(model: Model, structure: Structure, step: Step) -> tuple[Step, Structure] | None:
-    """Take a step if it is enabled; the contents of options are read from the state."""
+    """Take a step if it is enabled; the contents of options are read from the state.
+
+    Messages may have other positions on their links than the step says.
+    """
     action = step.action
     known = chosen(action, step.arguments)
-    for arguments in enabled(model, action, structure, known):
-        return Step(action, dict(arguments)), apply(model, action, structure, arguments)
+    placeless = {v: value for v, value in known.items() if v.sort != model.positions}
+    for given in (known,) if len(placeless) == len(known) else (known, placeless):
+        for arguments in enabled(model, action, structure, given):
+            return Step(action, dict(arguments)), apply(model, action, structure, arguments)
     return None
 
 

@@ -14,9 +14,11 @@ from itertools import combinations, islice, product
 from typing import NamedTuple, assert_never
 
 from accordant.finite.integers import RADIUS, integer_range, intervals, needs_range
+from accordant.finite.links import burst
 from accordant.finite.naming import element_names, prefixes
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import LENGTH, with_ranges
+from accordant.finite.timed import has_ticks
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
@@ -31,6 +33,9 @@ from accordant.model.sorts import (
 )
 from accordant.model.system import FaultyLayout, Model, QuorumLayout
 from accordant.model.term import BOOL, INT, Number, Sort, subterms
+
+TICKS = "number of ticks"
+"""The name in a scope of the most steps in which time passes in one execution."""
 
 _GREATEST = 16
 """The greatest value of a parameter that is tried where none up to the sizes is allowed."""
@@ -66,7 +71,8 @@ class Scope:
 
     def named_sizes(self, model: Model) -> dict[str, int]:
         """Return the sizes under the names that `--size` has for them."""
-        return {integer_name(model) if name == INT.name else name: n for name, n in self.sizes}
+        shown = {own: name for name, own in size_names(model).items()}
+        return {shown.get(name, name): n for name, n in self.sizes}
 
     def integers(self, model: Model) -> tuple[int, ...]:
         """Return the range of the integers."""
@@ -75,7 +81,9 @@ class Scope:
     def describe(self, model: Model) -> str:
         """Return the scope in words: `2 Acceptor, 1 Learner, 3 Ballot`."""
         lists = {d.sort.name for d in model.sorts_of(ListSort)}
-        names = [f"{size} {name}" for name, size in self.sizes if name not in (INT.name, *lists)]
+        special = {*size_names(model).values(), *lists}
+        names = [f"{size} {name}" for name, size in self.sizes if name not in special]
+        names += [f"link capacity {n}" for name, n in self.sizes if Sort(name) == model.positions]
         lengths = {name: size for name, size in self.sizes if name in lists}
         if len(set(lengths.values())) == 1:
             lengths = {"lists": max(lengths.values())}
@@ -83,21 +91,35 @@ class Scope:
         if INT.name in dict(self.sizes):
             ranges = (f"{low}..{high}" for low, high in intervals(self.integers(model)))
             names.append(f"integers {' and '.join(ranges)}")
+        names += [f"up to {n} tick{'s' * (n != 1)}" for name, n in self.sizes if name == TICKS]
         names += [f"{name} = {value}" for name, value in self.parameters]
         return ", ".join(names)
 
 
 def integer_name(model: Model) -> str:
     """Return the user's name for the radius of the integers; a spec may declare its own `int`."""
-    taken = {*(d.sort.name for d in model.sorts), *(a.parameter for a in model.assumptions)}
-    return "int_" if "int" in taken else "int"
+    return _unused(model, "int")
+
+
+def size_names(model: Model) -> dict[str, str]:
+    """Return the user's names for the sizes that the spec does not name, with those in a scope."""
+    names = {integer_name(model): INT.name}
+    if model.positions is not None:
+        names[_unused(model, "link")] = model.positions.name
+    if has_ticks(model):
+        names[_unused(model, "tick")] = TICKS
+    return names
+
+
+def _unused(model: Model, name: str) -> str:
+    sorts = (d.sort.name for d in model.sorts if d.sort != model.positions)
+    return f"{name}_" if name in (*sorts, *(a.parameter for a in model.assumptions)) else name
 
 
 def length_names(model: Model) -> dict[str, tuple[str, ...]]:
     """Return the user's names for lengths, each with its list sorts: their own, and one for all."""
     lists = tuple(d.sort.name for d in model.sorts_of(ListSort))
-    taken = {*(d.sort.name for d in model.sorts), *(a.parameter for a in model.assumptions)}
-    every = {"list_" if "list" in taken else "list": lists} if lists else {}
+    every = {_unused(model, "list"): lists} if lists else {}
     return every | {name: (name,) for name in lists}
 
 
@@ -122,7 +144,10 @@ def is_sized(declaration: DeclaredSort, free_quorums: bool = False) -> bool:
 
 
 class Sizes(NamedTuple):
-    """A number of elements for each kind of sort whose size is not fixed by the spec."""
+    """A number of elements for each kind of sort whose size is not fixed by the spec.
+
+    `link`: the capacity of links, if not `ordered`. `ticks`: see `TICKS`; 0 for no limit.
+    """
 
     role: int
     opaque: int
@@ -131,6 +156,8 @@ class Sizes(NamedTuple):
     quorum: int = 0
     integer: int = 0
     length: int = 0
+    link: int = 0
+    ticks: int = 0
 
     def of(self, declaration: DeclaredSort) -> int:
         """Return the number for a sort; 0 for an enum or a map."""
@@ -155,11 +182,17 @@ class Sizes(NamedTuple):
 
     def by_name(self, model: Model, given: Mapping[str, int] = {}) -> dict[str, int]:
         """Return the size of each sort that has a number: the `given` one, or 1 if it is single."""
-        return {
+        sizes = {
             d.sort.name: given.get(d.sort.name, 1 if d.sort in model.singles else self.of(d))
             for d in model.sorts
             if self.of(d) and (d.sort != INT or needs_range(model))
         }
+        if self.link and model.positions is not None:
+            name = model.positions.name
+            sizes[name] = given.get(name, max(self.link, burst(model)))
+        if self.ticks and has_ticks(model):
+            sizes[TICKS] = given.get(TICKS, self.ticks)
+        return sizes
 
 
 def sized_sorts(model: Model, free_quorums: bool = False) -> tuple[str, ...]:

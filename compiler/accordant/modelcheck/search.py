@@ -42,6 +42,7 @@ from accordant.modelcheck.scope import (
     voters_of,
     with_parameters,
 )
+from accordant.modelcheck.untimed import claims, retimed, untimed
 from accordant.verdict import NotReached, Reachable, Step, Trace
 
 if TYPE_CHECKING:
@@ -147,7 +148,9 @@ class Search:
         self._ranks = ranks
         self.scopes = tuple(ranks)
         self.walks = Walks(model, self.scopes)
-        self.sweep = Sweep(model, tuple(sweep_scopes(model, self.scopes)))
+        self.sweep = Sweep(
+            untimed(model, claims(model)) or model, tuple(sweep_scopes(model, self.scopes))
+        )
         self._bounded: dict[Scope, _Bounded] = {}
         self._met: dict[str, Reachable | None] = {}
 
@@ -213,9 +216,11 @@ class Search:
     def _nearer(self, found: Reachable, seconds: float) -> Reachable:
         """Return a shorter execution than one from a sweep that may have passed by some."""
         scope, shortest = self.sweep.shortest(found, seconds)
+        if self.sweep.model is not self.model:
+            shortest = retimed(self.model, shortest)
         if shortest.bound:
             return shortest
-        trace = found.trace
+        trace = shortest.trace
         return self.walks.shortened(scope, trace.states[0], trace.steps, found.name)
 
     def _unroll(self, name: str | None, deadline: Deadline) -> tuple[Reachable | NotReached, bool]:
@@ -442,7 +447,7 @@ def search_scopes(model: Model) -> Iterator[tuple[int, Scope]]:
 
     Roles with a quorum or Byzantine faults have 1 to 4 nodes (an even number shows thresholds that
     count half as a majority), others 2; opaque sorts have 2 elements, ordered ones and sorts of
-    sets 3, then 4, then 5. Which sets these are is for the solver to find.
+    sets 3, then 4, then 5, and so has the capacity of links. The solver finds which sets these are.
     """
     voters = voters_of(model)
     ordered = bool(model.orders)
@@ -450,7 +455,7 @@ def search_scopes(model: Model) -> Iterator[tuple[int, Scope]]:
     def sizes(voting: int, others: int, ranks: int) -> tuple[tuple[str, int], ...]:
         roles = (d.sort.name for d in model.sorts_of(RoleSort) if d.the is None)
         given = {name: voting for name in roles if name in voters}
-        return tuple(Sizes(others, 2, ranks, set=ranks).by_name(model, given).items())
+        return tuple(Sizes(others, 2, ranks, set=ranks, link=ranks).by_name(model, given).items())
 
     plans = [(voting, 2, 3) for voting in ((1, 2, 3, 4) if voters else (2,))]
     if ordered:

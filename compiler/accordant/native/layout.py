@@ -31,6 +31,7 @@ from accordant.finite.integers import (
 )
 from accordant.finite.ranges import Range, computed_sorts, size_of, sorts_inside
 from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.timed import timed_symbols
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, children
 
@@ -202,12 +203,17 @@ class Layout:
 
     @cached_property
     def _with_collections(self) -> list[tuple[Symbol, int]]:
-        columns = ((s, enumerate((*s.arguments, s.result))) for s in self.cells)
+        columns = ((s, enumerate((*s.arguments, s.result))) for s in self._limited)
         return [(s, i) for s, sorts in columns for i, sort in sorts if sort in self.ranged]
 
     @cached_property
     def _with_integers(self) -> list[Symbol]:
-        return [symbol for symbol in self.cells if INT in (*symbol.arguments, symbol.result)]
+        return [symbol for symbol in self._limited if INT in (*symbol.arguments, symbol.result)]
+
+    @cached_property
+    def _limited(self) -> list[Symbol]:
+        timed = timed_symbols(self.model)
+        return [symbol for symbol in self.cells if symbol not in timed]
 
     def pack(self, state: Structure) -> int:
         """Return the bits of a state that `fits`, as one number."""

@@ -15,6 +15,7 @@ from struct import iter_unpack
 from accordant.finite.integers import with_own_integers
 from accordant.finite.priority import Rivals
 from accordant.finite.structure import Structure
+from accordant.finite.timed import has_ticks
 from accordant.model.system import Forged, Model, Requested, TimedOut
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
 from accordant.native.actions import Actions, Function
@@ -22,6 +23,9 @@ from accordant.native.build import TooLarge
 from accordant.native.layout import WORD, Cells, Layout
 from accordant.native.symmetry import ABOUT, most_elements
 from accordant.native.writer import Writer
+
+CLOCKS = "the native engine has no clocks"
+"""Why a model in which time passes is not compiled: their readings fit in no range."""
 
 _PARTS = ("states.h", "symmetry.h", "search.h", "walks.h", "kept.h")
 """What is done with the states, in an order in which C can read it."""
@@ -221,6 +225,8 @@ def _inputs(model: Model, layout: Layout) -> int:
 
 def check_size(layout: Layout, sparse: bool = False) -> None:
     """Raise `TooLarge` if states are so large that visiting some of them finds nothing."""
+    if has_ticks(layout.model):
+        raise TooLarge(CLOCKS)
     for sort in sorted(layout.ranged, key=str):
         if layout.size(sort) > _RANGE:
             raise TooLarge(f"`{sort}` has more than {_RANGE:,} values at this size")

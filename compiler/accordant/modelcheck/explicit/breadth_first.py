@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import IO, TypeAlias
@@ -18,10 +18,10 @@ from accordant.cache.keys import platform_name
 from accordant.cache.store import Store
 from accordant.deadline import Deadline
 from accordant.finite.priority import Rivals
-from accordant.finite.structure import Structure
+from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
-from accordant.model.system import Action, Model
-from accordant.model.term import Symbol
+from accordant.model.system import Action, Model, Ticked
+from accordant.model.term import Symbol, Var
 from accordant.modelcheck.replay import (
     ReplayError,
     broken_assertions,
@@ -268,7 +268,7 @@ class EvaluatedVisit(Visit):
     """A visit by the evaluator: some hundred states a second.
 
     It ends for good where it finds more than `most` states. So few it has seen before a C compiler
-    has begun.
+    has begun. `ticks`: how often time passes in an execution at most, if that is limited.
     """
 
     def __init__(
@@ -277,6 +277,7 @@ class EvaluatedVisit(Visit):
         start: Structure,
         claims: Collection[str] | None = None,
         most: int = 1 << 62,
+        ticks: int | None = None,
     ) -> None:
         super().__init__(model, start, claims)
         self._most = most
@@ -284,7 +285,8 @@ class EvaluatedVisit(Visit):
         self._states = [start]
         self._parents: list[tuple[int, Step] | None] = [None]
         self._depths = [0]
-        self._seen = {self._layout.key(start)}
+        self._ticks = [ticks]  # that are left in each state
+        self._seen = {self._layout.key(start): ticks}
         self._steps = 0
         self._next = 0
         self._broken: list[tuple[str, list[Step]]] = []
@@ -334,7 +336,7 @@ class EvaluatedVisit(Visit):
             if any(not machine(self.model).properties[name](state) for name in self._ends):
                 self._dropped = True
                 continue
-            for action, arguments, after in machine(self.model).successors(state):
+            for action, arguments, after, ticks in self._successors(number):
                 if self.deadline.remaining <= 0:
                     self._next = number
                     return Stop.TIME
@@ -350,13 +352,28 @@ class EvaluatedVisit(Visit):
                     self._limited = True
                     continue
                 key = self._layout.key(after)
-                if key not in self._seen:
-                    self._seen.add(key)
+                if key not in self._seen or (ticks or 0) > (self._seen[key] or 0):
+                    self._seen[key] = ticks
+                    self._ticks.append(ticks)
                     self._states.append(after)
                     self._parents.append((number, step))
                     self._depths.append(self._depths[number] + 1)
                     self._look(len(self._states) - 1)
         return Stop.BROKEN if self._broken else Stop.DONE
+
+    def _successors(
+        self, number: int
+    ) -> Iterator[tuple[Action, Mapping[Var, Value], Structure, int | None]]:
+        """Yield the steps of a state, each with the state after it and the ticks left there."""
+        evaluator, state = machine(self.model), self._states[number]
+        for action in self.model.actions:
+            ticks = self._ticks[number]
+            if ticks is not None and isinstance(action.trigger, Ticked):
+                ticks -= 1
+                if ticks < 0:
+                    continue
+            for arguments in evaluator.enabled(action, state, {}):
+                yield action, arguments, evaluator.apply(action, state, arguments), ticks
 
     def _executions(self) -> Iterator[tuple[str, list[Step]]]:
         yield from self._broken

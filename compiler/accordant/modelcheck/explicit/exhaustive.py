@@ -18,6 +18,7 @@ from accordant.deadline import Deadline, OutOfTime, limited
 from accordant.finite.priority import Rivals
 from accordant.finite.rigid import all_sets
 from accordant.finite.structure import Structure, Value
+from accordant.finite.timed import has_ticks
 from accordant.model.layout import leaves
 from accordant.model.sorts import ListSort, SetSort
 from accordant.model.system import Model
@@ -27,12 +28,14 @@ from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.instance import owners, small_sets
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.scope import (
+    TICKS,
     Scope,
     Sizes,
     carriers,
     with_parameters,
     with_range,
 )
+from accordant.modelcheck.untimed import claims, retimed, untimed
 from accordant.native.build import NoCompiler
 from accordant.native.engine import Limits, Progress, Stop
 from accordant.verdict import Reachable
@@ -40,7 +43,7 @@ from accordant.verdict import Reachable
 _SETS = 256
 """How many sets of one type there may be in an instance, for all of them to be there."""
 
-_GREATEST = Sizes(role=6, opaque=3, ordered=8, integer=6, length=6)
+_GREATEST = Sizes(role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=6)
 """How far instances grow that nobody asked for."""
 
 _PROBING = 60.0
@@ -121,8 +124,12 @@ def instances(model: Model, sizes: Mapping[str, int] | None = None) -> Iterator[
     They end where nothing grows any more.
     """
     given = dict(sizes or {})
-    least, seen = Sizes(role=1, opaque=1, ordered=2, integer=1, length=1), set[Scope]()
-    ranges = [range(low, high + 1) for low, high in zip(least, _GREATEST, strict=True)]
+    model = untimed(model, claims(model)) or model
+    least, seen = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1), set[Scope]()
+    greatest = _GREATEST._replace(
+        link=_GREATEST.link if model.positions else 1, ticks=_GREATEST.ticks if model.clocks else 1
+    )
+    ranges = [range(low, high + 1) for low, high in zip(least, greatest, strict=True)]
     sizes_in_order = (Sizes(*numbers) for numbers in sorted(product(*ranges), key=sum))
     for chosen in dict.fromkeys(tuple(one.by_name(model, given).items()) for one in sizes_in_order):
         for scope in with_parameters(model, chosen, given=given):
@@ -152,6 +159,8 @@ def begin(
     parameters = dict(scope.parameters)
     if not are_all(model, known, parameters, deadline=deadline):
         missing = "other constants"
+    if has_ticks(model):
+        missing = " or ".join(filter(None, (missing, "other amounts of time or clock offsets")))
     owned = owners(model, known) if in_turn else None
     return list(starts(model, known, parameters, owned, deadline=deadline)), missing
 
@@ -215,14 +224,15 @@ class Turn:
 
 
 def _walked(
-    model: Model, scope: Scope, claims: Collection[str] | None, seconds: float
+    model: Model, scope: Scope, names: Collection[str] | None, seconds: float
 ) -> Reachable | None:
     """Return a random execution that breaks a claim and respects the priority of handlers.
 
     A list as input has so many values that a breadth-first search gets only a few steps deep.
     """
     rivals = Rivals(model)
-    for found in Walks(model, [scope]).violations(claims, seconds):
+    any_ticks = dataclasses.replace(scope, sizes=tuple(s for s in scope.sizes if s[0] != TICKS))
+    for found in Walks(model, [any_ticks]).violations(names, seconds):
         steps = zip(found.trace.states, found.trace.steps, strict=False)
         if not any(rivals.take(state, step.action, step.arguments) for state, step in steps):
             return found
@@ -232,8 +242,9 @@ def _walked(
 class Schedule:
     """Divides the time among instances, and collects their results.
 
-    Each instance is searched to its end, the smallest first. With lists even the smallest is often
-    too large for that, so the first half of the time goes to short probes of one after the other.
+    Each instance is searched to its end, the smallest first. With lists or ticks even the smallest
+    is often too large for that, so the first half of the time goes to short probes of one after
+    the other.
     """
 
     def __init__(self, model: Model, options: ExploreOptions) -> None:
@@ -244,7 +255,10 @@ class Schedule:
 
     def turns(self) -> Iterator[Turn]:
         """Yield turns until a recorded result ends the search."""
-        if self._model.sorts_of(ListSort) and not self._options.resume:
+        endless = (
+            self._model.sorts_of(ListSort) or untimed(self._model, claims(self._model)) is None
+        )
+        if endless and not self._options.resume:
             yield from self._probes()
         for number, scope in enumerate(instances(self._model, self._options.sizes)):
             if self._stopped:
@@ -314,6 +328,9 @@ def look(
 
     `searching`: the most seconds from when the first program is compiled.
     """
+    if (plain := untimed(model, claims(model))) is not None and plain is not model:
+        seen = look(plain, scope, options, until, watch, searching)
+        return dataclasses.replace(seen, found=seen.found and retimed(model, seen.found))
     deadline = Deadline(None if until is None else until - time.monotonic())
     try:
         begun, missing = limited(deadline.remaining, partial(begin, model, scope))
@@ -326,7 +343,9 @@ def look(
     without, saved, cut = None, False, False
     for start in begun:
         try:
-            visit, without = limited(deadline.remaining, partial(_visit, model, start, options))
+            visit, without = limited(
+                deadline.remaining, partial(_visit, model, scope, start, options)
+            )
         except OutOfTime:
             ending = "time"
             break
@@ -357,13 +376,16 @@ def look(
     return Seen(visited, ending, told, frozenset(unsure), without, saved)
 
 
-def _visit(model: Model, start: Structure, options: ExploreOptions) -> tuple[Visit, str | None]:
+def _visit(
+    model: Model, scope: Scope, start: Structure, options: ExploreOptions
+) -> tuple[Visit, str | None]:
     """Return a visit, and if it is not the native engine's, why not."""
     try:
         limits = Limits(memory=options.memory)
         return NativeVisit(model, start, options.claims, limits, options.symmetric), None
     except NoCompiler as error:
-        return EvaluatedVisit(model, start, options.claims), str(error)
+        ticks = dict(scope.sizes).get(TICKS)
+        return EvaluatedVisit(model, start, options.claims, ticks=ticks), str(error)
 
 
 def _run(
@@ -398,4 +420,5 @@ def shortest_bound(model: Model, scope: Scope, begun: Collection[Structure]) -> 
     `begun`: all beginnings of the instance.
     """
     others = "" if len(begun) == 1 else " from the same initial state"
+    others += " with the selected ticks" * has_ticks(model)
     return f"with {with_range(model, scope).describe(model)}, no execution{others} has fewer steps"

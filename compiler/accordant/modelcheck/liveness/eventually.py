@@ -21,33 +21,35 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from itertools import islice
+from itertools import compress, islice
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.finite.naming import Naming
-from accordant.finite.structure import Row
+from accordant.finite.structure import Row, Structure
 from accordant.finite.unbounded import Unbounded
 from accordant.model.system import Eventuality, Model
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
-from accordant.modelcheck.liveness.fairness import labelled
-from accordant.modelcheck.liveness.instances import Survey, cached, with_sets
+from accordant.modelcheck.liveness.fairness import FULL, labelled
+from accordant.modelcheck.liveness.instances import TIMED, Survey, cached, with_sets, with_ticks
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
+from accordant.modelcheck.liveness.links import DEAFENING
 from accordant.modelcheck.liveness.livelock import find_livelock, shiftable
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.untimed import untimed
 from accordant.native.build import TooLarge
 from accordant.verdict import (
     Endless,
     EventualityResult,
     Reachable,
-    Trace,
     Unknown,
 )
+from accordant.verdict import Step as Taken
 
 _LIVELOCKS = 4
 """How many instances are searched for a livelock again, with more ordered values."""
@@ -64,8 +66,12 @@ def decide(
 
     Raises `ReplayError` if the evaluator does not agree with what was found.
     """
-    survey = _LeadsTo(model, eventuality, Deadline(seconds), states)
-    return EventualityResult(eventuality, cached(model, eventuality, states, cache, survey.verdict))
+    plain = untimed(model, (eventuality.before, eventuality.after), armed=False)
+    if plain is None:
+        return EventualityResult(eventuality, TIMED)
+    survey = _LeadsTo(plain, eventuality, Deadline(seconds), states)
+    verdict = cached(model, eventuality, states, cache, survey.verdict)
+    return EventualityResult(eventuality, with_ticks(model, verdict))
 
 
 class _LeadsTo(Survey):
@@ -92,6 +98,8 @@ class _LeadsTo(Survey):
         for action, sorts in zip(asked.model.actions[asked.actions :], asked.lacks, strict=True):
             if sorts and any(missing & instance.rows_of(u.symbol) for u in action.updates):
                 lacks |= {sort.name for sort in sorts}
+        if self.model.positions is not None and missing & instance.rows_of(FULL.symbol("can")):
+            lacks.add(self.model.positions.name)
         return lacks
 
     def conclude(self) -> Reachable | Unknown | None:
@@ -137,20 +145,30 @@ class _LeadsTo(Survey):
         if not _is_fair(instance, first, again):
             raise ReplayError(f"the loop that refutes {self._claim.name} is not fair")
         path, due = instance.stem(pending, first)
-        trace = instance.trace(self.model, map(instance.step, (*path, *again)))
-        return self._refuted(instance, scope, row, trace, Endless(due, len(path)))
+        steps = [instance.step(edge) for edge in (*path, *again)]
+        return self._refuted(instance, scope, row, steps, Endless(due, len(path)))
 
     def _livelock(self, instance: Instance, scope: Scope, row: Row) -> Reachable | Unknown | None:
         found = find_livelock(instance, row, self.deadline)
         if found is None:
             return None
-        trace = instance.trace(self.model, (*found.prefix, *found.cycle), found.start)
+        steps = (*found.prefix, *found.cycle)
         endless = Endless(found.due, len(found.prefix), raised=found.raised)
-        return self._refuted(instance, scope, row, trace, endless)
+        return self._refuted(instance, scope, row, steps, endless, found.start)
 
     def _refuted(
-        self, instance: Instance, scope: Scope, row: Row, trace: Trace, endless: Endless
+        self,
+        instance: Instance,
+        scope: Scope,
+        row: Row,
+        steps: Sequence[Taken],
+        endless: Endless,
+        start: Structure | None = None,
     ) -> Reachable | Unknown:
+        shown = [step.action.handler != DEAFENING for step in steps]
+        trace = instance.trace(self.model, compress(steps, shown), start)
+        since, again = sum(shown[: endless.since]), sum(shown[: endless.again])
+        endless = replace(endless, since=since, again=again)
         claim, sizes = self._claim, scope.describe(self.model)
         before = Unbounded(self.model, claim.before, claim.variables)
         after = Unbounded(self.model, claim.after, claim.variables)

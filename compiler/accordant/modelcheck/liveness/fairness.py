@@ -14,6 +14,8 @@ when no handler accepts it is gone.
 An event that is accepted, but for a value that the instance lacks (see `Action.takers`), can be
 taken as well: no step takes it, so no loop is fair to it, and it is a `lack` of the instance.
 
+The delivery of a reliable message is awaited, like a timer; see `links`.
+
 What is nothing to rely on has no event: what clients ask, crashes, what a faulty node does, and
 what a property does without: nodes of roles, and timers. If such a step needs a greater value, it
 gets an event that is never awaited, so that the instance is reported as open where it lacks one.
@@ -31,7 +33,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.finite.integers import has_integers
+from accordant.finite.links import blocked, new_positions, unblocked
 from accordant.finite.normal import assume
+from accordant.finite.priority import refused
 from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.model.sorts import SetSort
 from accordant.model.system import (
@@ -45,8 +49,8 @@ from accordant.model.system import (
     Recovered,
     Requested,
     Started,
+    Ticked,
     TimedOut,
-    TimerLayout,
     Update,
 )
 from accordant.model.term import (
@@ -66,7 +70,17 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.modelcheck.cone_of_influence import relevant
+from accordant.modelcheck.liveness.links import (
+    deliveries,
+    link_of,
+    must_advance,
+    stays_up,
+    undelivered,
+    with_links,
+)
 from accordant.modelcheck.liveness.picks import orders, other_pick
+from accordant.modelcheck.untimed import formals as _formals
+from accordant.modelcheck.untimed import lost_timers, with_arming
 
 GROUPS: Final = ("can", "took", "sent")
 """What is said of every event, in the order in which its bits lie."""
@@ -92,6 +106,9 @@ class Event:
 
 _BEYOND: Final = Event("beyond the range", (), awaited=False)
 """The first event of a model with `has_ranges`. It is set by whatever builds the state graph."""
+
+FULL: Final = Event("full link", (), awaited=False)
+"""Enabled wherever a full link blocks a step, whose own events stay enabled too."""
 
 IN_RANGE: Final = Symbol("in the range", (INT,), BOOL, mutable=False)
 """The integers of an instance, for which alone the formulas of a property are evaluated."""
@@ -155,11 +172,12 @@ class _Taken:
 
 def labelled(model: Model, eventuality: Eventuality) -> Labelled:
     """Return the model whose steps say what fairness to them asks."""
-    model = replace(model, actions=tuple(_with_timers(model)))
+    model = with_links(replace(model, actions=tuple(_with_timers(model))), eventuality)
     taken = {action.name: tuple(_events(model, eventuality, action)) for action in model.actions}
-    enabled = {action.name: _enabled(action, taken[action.name]) for action in model.actions}
+    enabled = {action.name: _enabled(model, action, taken[action.name]) for action in model.actions}
     marked = (*taken.values(), *enabled.values())
     events = (*_first_events(model), *dict.fromkeys(one.event for found in marked for one in found))
+    events += (FULL,) * (model.positions is not None)
     computed = computed_sorts(model)
     inside = [Apply(in_range(v.sort), (v,)) for v in eventuality.variables if v.sort in computed]
     model = replace(model, symbols=(*model.symbols, *dict.fromkeys(a.symbol for a in inside)))
@@ -171,10 +189,16 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
         labels = [*can, *(one.says("took") for one in taken[action.name])]
         labels += _sent(action, events)
         actions.append(replace(action, updates=(*action.updates, *labels), assertions=()))
-        if can and (action.fresh or action.sets != TRUE):
-            for taker in replace(action, assumption=TRUE).takers:
+        if new_positions(model, action):
+            waiting = blocked(model, action)
+            full = Update(FULL.symbol("can"), (), TRUE)
+            further.append(_silent(waiting, waiting.name, (*can, full)))
+            lacks.append(())
+        free = unblocked(model, action)
+        if can and (free.fresh or free.sets != TRUE):
+            for taker in replace(free, assumption=TRUE).takers:
                 further.append(_silent(taker, taker.name, can))
-                sorts = (*(v.sort for v in action.fresh), *_sets(model, action))
+                sorts = (*(v.sort for v in free.fresh), *_sets(model, action))
                 lacks.append(tuple(dict.fromkeys(sorts)))
     every = (event.symbol(group) for group in GROUPS for event in events)
     look = (
@@ -193,13 +217,15 @@ def _first_events(model: Model) -> tuple[Event, ...]:
     return (_BEYOND,) if has_ranges(model) else ()
 
 
-def _enabled(action: Action, taken: tuple[_Taken, ...]) -> tuple[_Taken, ...]:
+def _enabled(model: Model, action: Action, taken: tuple[_Taken, ...]) -> tuple[_Taken, ...]:
     """Return the events that are enabled wherever the action is."""
     # What the application has to answer in a certain way may never happen.
     answers = {v for c in action.choices if c.kind == "ask" for v in c.variables}
+    if link_of(model, action) is not None:
+        answers.clear()  # whatever they are, the message is delivered, if only to be ignored
     if taken and all(answers.isdisjoint(free_variables(t)) for t in action.unfolded(action.guard)):
         return taken
-    if not action.fresh:
+    if not unblocked(model, action).fresh:
         return ()
     event = Event(f"optional {action.name}", (action.node.sort,), awaited=False)
     return (_Taken(event, (action.node,), TRUE),)
@@ -246,10 +272,6 @@ def _with_look(
     )
 
 
-def _formals(sorts: Sequence[Sort]) -> tuple[Var, ...]:
-    return tuple(Var(f"column {number}", sort) for number, sort in enumerate(sorts))
-
-
 def _silent(action: Action, name: str, updates: tuple[Update, ...]) -> Action:
     """Return an action that only says something; no other handler is in its way."""
     return replace(
@@ -281,23 +303,15 @@ def _with_timers(model: Model) -> Iterator[Action]:
         timer.role: [t for t in model.timers if t.role == timer.role] for timer in model.timers
     }
     crashing = {action.role for action in model.actions if isinstance(action.trigger, Crashed)}
-    for action in model.actions:
-        guard, arming = action.guard, action.arming
-        match action.trigger:
-            case TimedOut(timer=name, fields=fields):
-                (timer,) = (t for t in by_role[action.node.sort] if t.name == name)
-                row = (action.node, *(v for field in fields for v in field.variables))
-                guard = conjunction((Apply(timer.armed, row), guard))
-            case Crashed():
-                arming = tuple(_lost(by_role.get(action.node.sort, ()), action.node))
-        yield replace(action, guard=guard, updates=(*action.updates, *arming), arming=())
+    actions = [with_arming(model, action) for action in model.actions]
+    yield from actions
     for role, timers in by_role.items():
         node = Var("self", role)
         first = next((action for action in model.actions if action.role == role.name), None)
         if first is None:
             continue
         if timers[0].crashes and role.name not in crashing:
-            lost = tuple(_lost(timers, node))
+            lost = tuple(lost_timers(timers, node))
             yield _plain(first, f"{role}.crash", Crashed(), (node,), TRUE, lost)
         for timer in timers:
             formals = _formals(timer.armed.arguments)
@@ -308,14 +322,8 @@ def _with_timers(model: Model) -> Iterator[Action]:
             trigger = TimedOut(timer.name, fields)
             updates = (Update(timer.armed, formals, gone),)
             armed = Apply(timer.armed, row)
-            yield _plain(first, f"{role}.ignore_{timer.name}", trigger, row, armed, updates)
-
-
-def _lost(timers: Sequence[TimerLayout], node: Var) -> Iterator[Update]:
-    for timer in timers:
-        formals = _formals(timer.armed.arguments)
-        others = negation(equal(formals[0], node))
-        yield Update(timer.armed, formals, conjunction((Apply(timer.armed, formals), others)))
+            ignoring = _plain(first, f"{role}.ignore_{timer.name}", trigger, row, armed, updates)
+            yield refused(actions, ignoring)
 
 
 def _plain(
@@ -345,8 +353,8 @@ def _events(model: Model, eventuality: Eventuality, action: Action) -> Iterator[
     history: Symbol | None = None
     match action.trigger:
         case Received():
-            for event, terms, condition in _deliveries(model, action, action.trigger):
-                yield _Taken(event, terms, conjunction((correct, condition)))
+            for one in _deliveries(model, eventuality, action, action.trigger):
+                yield _Taken(one.event, one.terms, conjunction((correct, one.condition)))
             return
         case TimedOut(timer=timer) if timer in eventuality.without:
             return
@@ -359,7 +367,7 @@ def _events(model: Model, eventuality: Eventuality, action: Action) -> Iterator[
             name, variables = "start", []
         case Recovered():
             name, variables = "recover", []
-        case Requested() | Crashed() | Forged():
+        case Requested() | Crashed() | Forged() | Ticked():
             return
     terms = (action.node, *variables)
     columns = tuple(variable.sort for variable in terms)
@@ -367,38 +375,27 @@ def _events(model: Model, eventuality: Eventuality, action: Action) -> Iterator[
 
 
 def _deliveries(
-    model: Model, action: Action, trigger: Received
-) -> Iterator[tuple[Event, tuple[Term, ...], Term]]:
-    """Yield what a handler receives, by the history that it stands in."""
-    node = action.node
-    (layout,) = (message for message in model.messages if message.name == trigger.message)
-    for history in layout.histories:
-        target = history.receiver or history.broadcast_to
-        if history.sender != trigger.sender.sort or target != node.sort:
-            continue
-        terms: list[Term] = [trigger.sender]
-        if history.receiver is not None:
-            terms.append(node)
-        conditions: list[Term] = []
-        present = iter(history.present)
-        for field in trigger.fields:
-            if field.present is None:
-                terms += field.variables
-            elif (some := next(present)) is None:
-                terms += (field.present, *field.variables)
-            elif some:
-                conditions.append(field.present)
-                terms += field.variables
-            else:
-                conditions.append(negation(field.present))
-        columns = history.symbol.arguments
-        if history.receiver is None:
-            terms.append(node)
-            columns = (*columns, node.sort)
-        event = Event(
-            f"{history.symbol.name} at {action.role}", columns, history.symbol, awaited=False
-        )
-        yield event, tuple(terms), conjunction(conditions)
+    model: Model, claim: Eventuality, action: Action, trigger: Received
+) -> Iterator[_Taken]:
+    """Yield the events of what a handler receives."""
+    link = link_of(model, action)
+    owed = stays_up(model, trigger.sender, claim.without)
+    reliable, order = (link.reliable and owed != FALSE, link.order) if link else (False, "any")
+    if order == "fifo":
+        ends = (trigger.sender, action.node)
+        if (due := conjunction((owed, must_advance(model, *ends)))) != FALSE:
+            sorts = (trigger.sender.sort, action.node.sort)
+            yield _Taken(Event(f"link from {sorts[0]} to {sorts[1]}", sorts), ends, due)
+        if reliable:
+            return
+    for history, row, condition in deliveries(model, action):
+        name, columns = f"{history.name} at {action.role}", tuple(term.sort for term in row)
+        if reliable and order == "any":
+            condition = conjunction((condition, undelivered(history, row)))
+        if reliable:
+            yield _Taken(Event(name, columns), row, conjunction((owed, condition)))
+        else:
+            yield _Taken(Event(name, columns, history, awaited=False), row, condition)
 
 
 def _sent(action: Action, events: Sequence[Event]) -> Iterator[Update]:

@@ -32,6 +32,7 @@ from accordant.modelcheck.scope import (
     with_parameters,
     with_range,
 )
+from accordant.modelcheck.untimed import retimed
 from accordant.native.build import TooLarge, compiler
 from accordant.verdict import Explored, Possible, Reachable, Skipped, Unknown
 
@@ -47,10 +48,21 @@ _WIDER = 8
 _LONGER = 4
 """The greatest length of lists in such an attempt."""
 
+_CAPACITY = 2
+"""The capacity of links, unless a step needs more. A second attempt has twice as much."""
+
+_FULL = "place on a full link"
 _CUT = "a step leaves the range of integers"
 _CUT_LISTS = f"{_CUT} or exceeds the length of lists"
 
 Verdict: TypeAlias = Possible | Reachable | Unknown
+
+TIMED = Unknown("a guard or the property depends on a clock; liveness is decided only for timers")
+
+
+def with_ticks(model: Model, verdict: Verdict) -> Verdict:
+    """Return a verdict on the untimed model as one on `model`."""
+    return retimed(model, verdict) if isinstance(verdict, Reachable) else verdict
 
 
 def cached(
@@ -112,6 +124,9 @@ class Survey:
                     if _is_cut(found):
                         wider = self._scope(larger, needed=False)
                         found = found if isinstance(wider, Skipped) else wider
+                if isinstance(found, Explored) and _FULL in found.lacks:
+                    wider = self._scope(_with_longer_links(self.model, scope), needed=False)
+                    found = found if isinstance(wider, Skipped) else wider
                 match found:
                     case Skipped(reason=why) if needed and _is_cut(found):  # others may refute it
                         cut = cut or Unknown(f"{why} with {sizes}")
@@ -163,6 +178,8 @@ class Survey:
         sets = {d.sort.name for d in model.sorts_of(SetSort) if INT in leaves(d.element)}
         if cut or lacks & sets:  # nothing is known of the executions that go on from there
             return Skipped(sizes, _CUT_LISTS if model.sorts_of(ListSort) else _CUT, count)
+        if model.positions is not None:
+            lacks = {_FULL if name == model.positions.name else name for name in lacks}
         return Explored(sizes, count, tuple(sorted(lacks)))
 
 
@@ -179,6 +196,11 @@ def _with_wider_ranges(model: Model, scope: Scope) -> list[Scope]:
     return [other for other in dict.fromkeys(wider) if other != scope]
 
 
+def _with_longer_links(model: Model, scope: Scope) -> Scope:
+    assert model.positions is not None
+    return scope.resized(model.positions.name, 2 * scope.size(model.positions.name))
+
+
 def _includes(scope: Scope, other: Scope) -> bool:
     """Whether a scope is larger than another in some sort, and smaller in none."""
     return scope.total > other.total and all(scope.size(n) >= size for n, size in other.sizes)
@@ -193,7 +215,7 @@ def small_instances(model: Model) -> Iterator[tuple[bool, Scope]]:
     allowed: list[int] = []
     seen: set[Scope] = set()
     for nodes, values, ordered in product((1, 2, 3), (1, 2), (2, 3)):
-        sizes = Sizes(role=nodes, opaque=values, ordered=ordered).by_name(model)
+        sizes = Sizes(role=nodes, opaque=values, ordered=ordered, link=_CAPACITY).by_name(model)
         for scope in with_parameters(model, tuple(sizes.items())):
             if nodes not in allowed:
                 allowed.append(nodes)

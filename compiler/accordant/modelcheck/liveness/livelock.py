@@ -137,6 +137,7 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
 def shiftable(asked: Labelled) -> dict[Sort, frozenset[Symbol]]:
     """Return the sorts that steps raise and that may be shifted, each with `_searched`."""
     raised = dict.fromkeys(v.sort for action in asked.model.actions for v in action.fresh)
+    raised.pop(asked.model.positions or BOOL, None)  # they are reused
     return {sort: found for sort in raised if (found := _searched(asked, sort)) is not None}
 
 

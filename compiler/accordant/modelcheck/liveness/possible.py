@@ -48,10 +48,11 @@ from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.headroom import NOTHING, Room
 from accordant.modelcheck.initial_states import Keys
 from accordant.modelcheck.liveness.fairness import looked_at
-from accordant.modelcheck.liveness.instances import Survey, cached
+from accordant.modelcheck.liveness.instances import TIMED, Survey, cached, with_ticks
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
 from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.untimed import untimed
 from accordant.verdict import (
     PossibilityResult,
     Reachable,
@@ -86,8 +87,12 @@ def decide(
     if not picked.isdisjoint(collection_sorts(model)):
         reason = "it is not known which of several lists or maps generated code picks"
         return PossibilityResult(possibility, Unknown(reason))
-    survey = _Reachability(model, possibility, Deadline(seconds), states)
-    return PossibilityResult(possibility, cached(model, possibility, states, cache, survey.verdict))
+    plain = untimed(model, (possibility.formula,))
+    if plain is None:
+        return PossibilityResult(possibility, TIMED)
+    survey = _Reachability(plain, possibility, Deadline(seconds), states)
+    verdict = cached(model, possibility, states, cache, survey.verdict)
+    return PossibilityResult(possibility, with_ticks(model, verdict))
 
 
 class _TooMany(Exception):

@@ -9,7 +9,7 @@ believed before the evaluator has taken the same steps, line by line.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import closing
 from dataclasses import dataclass, replace
 
@@ -190,7 +190,9 @@ class _Search:
                 stage = stage.on_next_line()
             match self._stages.lines[line]:
                 case GivenStep() as item:
-                    found = self._stages.given(stage, structs.replace(item, actions=(origin,)))
+                    found: Iterable[Stage] = self._stages.given(
+                        stage, structs.replace(item, actions=(origin,))
+                    )
                 case OpenSteps() as item:
                     found = self._stages.any(stage, item.nodes, (self._stages.actions[origin],))
             after = next((after for after in found if self._made.is_at(state, after)), None)

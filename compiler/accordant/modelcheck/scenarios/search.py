@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from itertools import count
 
 from msgspec import structs
@@ -28,6 +29,7 @@ from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
+from accordant.finite.timed import has_ticks
 from accordant.finite.unbounded import Unbounded
 from accordant.model.system import (
     Action,
@@ -37,6 +39,7 @@ from accordant.model.system import (
     OpenSteps,
     Scenario,
     Started,
+    TimedOut,
 )
 from accordant.model.term import Sort, Term, conjuncts, free_variables, negation, symbols_of
 from accordant.model.text import show_condition, show_term
@@ -46,6 +49,7 @@ from accordant.modelcheck.instance import has_all_sets, instance, owners
 from accordant.modelcheck.scenarios.native import seek
 from accordant.modelcheck.scenarios.stages import Stage, Stages
 from accordant.modelcheck.scope import Scope, quorum_sets
+from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import NoCompiler, compiler
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Unknown
 
@@ -57,6 +61,9 @@ The second number is that of counters. With them states grow fastest.
 
 _AGAIN = 5_000
 """Stages that the evaluator visits in each instance but the first."""
+
+_WAITS = 2
+"""Ticks at most in one execution before given steps that are enabled without them."""
 
 _ALONE = 1.0
 """Seconds after which the engine is asked, which takes about as long to compile."""
@@ -70,7 +77,18 @@ _FURTHER_SECONDS = 10.0
 
 def decide(model: Model, scenario: Scenario, seconds: float) -> ScenarioResult:
     """Return whether there is an execution that fits the scenario, within about `seconds`."""
-    return ScenarioResult(scenario, _Search(model, scenario, Deadline(seconds)).run())
+    plain = untimed(model, (_expected(model, scenario),))
+    verdict = _Search(plain or model, scenario, Deadline(seconds)).run()
+    if plain is not None and isinstance(verdict, Reachable):
+        verdict = retimed(model, verdict)
+    return ScenarioResult(scenario, verdict)
+
+
+def _expected(model: Model, scenario: Scenario) -> Term:
+    expected = scenario.expectation
+    if isinstance(expected, str):
+        return negation(next(p.formula for p in model.properties if p.name == expected))
+    return expected
 
 
 def shown(model: Model, results: Sequence[ScenarioResult]) -> frozenset[str]:
@@ -103,10 +121,7 @@ class _Search:
         self.cramped = False  # whether one has used so many ordered values that more may help
         self.left: int | None = None  # stages to be visited at most
         self.words = ""
-        formula = scenario.expectation
-        if isinstance(formula, str):
-            broken = next(p.formula for p in model.properties if p.name == formula)
-            formula = negation(broken)
+        formula = _expected(model, scenario)
         self.spoken_of = tuple(
             v for v in (*scenario.nodes, *self.named) if v in free_variables(formula)
         )
@@ -152,7 +167,7 @@ class _Search:
             span = self.scenario.end if line == len(lines) else lines[line].span
             reached = "" if span is None else f", and none so far gets past `{span.text}`"
         faster = "the search is faster if the scenario specifies more steps"
-        if compiler() is None:
+        if compiler() is None and not has_ticks(self.model):
             faster += ", or with a C compiler: `pip install ziglang`"
         tried = f"none with up to {self.opened} open steps, {self.words}{reached}"
         return Unknown(f"out of time; {tried}; {faster}")
@@ -186,7 +201,8 @@ class _Search:
         span, reason = self._obstacle(self.furthest)
         doubts = list(self._doubts(carriers))
         computed = computed_sorts(self.model)
-        unbounded = any(computed & {*s.arguments, s.result} for s in constants(self.model))
+        fixed = (symbol for symbol in constants(self.model) if symbol.kind != "start")
+        unbounded = any(computed & {*s.arguments, s.result} for s in fixed)
         if unbounded or not are_all(self.model, carriers, parameters, faulty, self.deadline):
             doubts.append("other constants")
         if not doubts:
@@ -196,9 +212,13 @@ class _Search:
 
     def _doubts(self, carriers: Mapping[Sort, Sequence[Value]]) -> Iterator[str]:
         """Yield what an execution may need that the instance just searched did not allow."""
-        if self.cramped:
-            ordered = (sort.name for sort in self.model.orders)
+        ordered = [sort.name for sort in self.model.orders if sort != self.model.positions]
+        if self.cramped and ordered:
             yield f"more values of {' and '.join(ordered)}"
+        if self.cramped and self.model.positions is not None:
+            yield "a greater link capacity"
+        if has_ticks(self.model):
+            yield "other amounts of time"
         if self.stages.guessed:
             yield "other inputs" if collection_sorts(self.model) else "other integers"
         if not has_all_sets(self.model, carriers):
@@ -253,7 +273,7 @@ class _Search:
         The evaluator has soon found most. What takes longer is the engine's, if there is one.
         """
         first = self.stages.first(start)
-        if compiler() is not None:
+        if compiler() is not None and not has_ticks(self.model):
             self.stages.deadline = self.deadline.within(_ALONE)
             try:
                 return self._evaluated(first)
@@ -305,6 +325,7 @@ class _Search:
         for self.opened in count():
             waiting = deque(level)
             open_: list[tuple[Stage, OpenSteps]] = []
+            pausing: list[Stage] = []
             while waiting:
                 self._count()
                 stage = waiting.popleft()
@@ -324,10 +345,12 @@ class _Search:
                 match lines[stage.line]:
                     case GivenStep() as step:
                         waiting.extend(self.stages.given(stage, step))
+                        if has_ticks(self.model) and stage.waits < _WAITS:
+                            pausing.append(replace(stage, waits=stage.waits + 1))
                     case OpenSteps() as step:
                         waiting.append(stage.on_next_line())
                         open_.append((stage, step))
-            if not open_:
+            if not open_ and not pausing:
                 break
             for stage, step in open_:
                 # The last step of a shortest execution is one that the expectation speaks of.
@@ -340,6 +363,7 @@ class _Search:
                 for stage, step in open_
                 for after in self.stages.any(stage, step.nodes, self.model.actions)
             ]
+            level += (after for stage in pausing for after in self.stages.ticks(stage))
         return None
 
     def _count(self) -> None:
@@ -371,17 +395,30 @@ class _Search:
             false = false_conjuncts(machine(self.model), action, known, stage.state)
             if not false:
                 return step.span, "this step is enabled only with values other than the given ones"
-            found.append((len(false), _condition(action, false[0])))
+            found.append((len(false), _condition(self.model, action, false[0])))
         return step.span, min(found, key=lambda pair: pair[0])[1]
 
 
-def _condition(action: Action, false: Term) -> str:
+def _condition(model: Model, action: Action, false: Term) -> str:
     """Return a conjunct of a guard that is in the way, in the words of the spec."""
+    timers = {*(t.armed for t in model.timers), *(model.clocks.deadlines if model.clocks else ())}
     if false in conjuncts(action.sets):
         return "the instance lacks the set that this step sends"
+    if false in conjuncts(action.above) and any(s.kind == "pending" for s in symbols_of(false)):
+        return "the link is full"
+    if false not in conjuncts(action.assumption) and (
+        any(symbol.kind == "pending" for symbol in symbols_of(false))
+    ):
+        return "no such message is in flight and next on its link"
     if any(symbol.kind == "sent" for symbol in symbols_of(false)):
         return "no such message was sent"
     span = dict(action.conditions).get(false)
+    if (
+        span is None
+        and isinstance(action.trigger, TimedOut)
+        and not timers.isdisjoint(symbols_of(false))
+    ):
+        return "the timer is not armed"
     if span is None or span == action.span:
         return f"false: {show_term(false)}"
     return f"`{span.text}` is false"

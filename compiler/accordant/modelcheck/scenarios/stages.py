@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
@@ -25,6 +26,7 @@ from accordant.model.system import (
     Received,
     Scenario,
     Started,
+    Ticked,
 )
 from accordant.model.term import Term, Var
 from accordant.modelcheck.headroom import NOTHING, Room, Used
@@ -42,6 +44,7 @@ class Stage:
     before: Stage | None = None
     step: Step | None = None
     used: Used = NOTHING
+    waits: int = 0  # ticks before given steps that did not need them
 
     def trace(self) -> Trace:
         """Return the execution that leads here."""
@@ -101,13 +104,26 @@ class Stages:
     def any(self, stage: Stage, nodes: Sequence[Var], actions: Sequence[Action]) -> Iterator[Stage]:
         """Yield the stages after any one step of `nodes` by one of `actions`, but for crashes."""
         self.deadline.check()
+        if any(isinstance(action.trigger, Ticked) for action in actions):
+            yield from self.ticks(stage)
         for node in nodes:
             for action in actions:
                 if action.role == node.sort.name and not isinstance(action.trigger, Crashed):
                     yield from self._take(stage, action, {action.node: self.nodes[node]}, 0)
 
-    def given(self, stage: Stage, step: GivenStep) -> Iterator[Stage]:
-        """Yield the stages after a given step."""
+    def ticks(self, stage: Stage) -> Iterator[Stage]:
+        """Yield the stages after time has passed, unless it just has."""
+        if stage.step is None or not isinstance(stage.step.action.trigger, Ticked):
+            for action in self.model.actions:
+                if isinstance(action.trigger, Ticked):
+                    yield from self._take(stage, action, {}, 0)
+
+    def given(self, stage: Stage, step: GivenStep) -> list[Stage]:
+        """Return the stages after a given step, and after the shortest tick that it needs."""
+        found = (list(self._given(one, step)) for one in chain((stage,), self.ticks(stage)))
+        return next(filter(None, found), [])
+
+    def _given(self, stage: Stage, step: GivenStep) -> Iterator[Stage]:
         for name in step.actions:
             action = self.actions[name]
             known, open_ = self.determined(stage, step, action)
@@ -183,4 +199,4 @@ class Stages:
                 used = NOTHING
                 if self.room is not None:
                     used = self.room.after(stage.used, arguments, changes)
-                yield Stage(stage.line + lines, after, stage.values, stage, step, used)
+                yield Stage(stage.line + lines, after, stage.values, stage, step, used, stage.waits)

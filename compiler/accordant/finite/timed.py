@@ -1,0 +1,60 @@
+"""Which parts of a model with clocks hold values that come from a clock."""
+
+from __future__ import annotations
+
+from collections.abc import Set
+
+from accordant.finite.ranges import sorts_inside
+from accordant.model.system import Action, Model
+from accordant.model.term import INT, Apply, AtMost, Ite, Symbol, Term, Var, children, subterms
+
+
+def has_ticks(model: Model) -> bool:
+    """Whether time passes in a model: it declares clocks, and some role has one."""
+    return model.clocks is not None and bool(model.clocks.clocks)
+
+
+def timed_symbols(model: Model) -> frozenset[Symbol]:
+    """Return the symbols that may store readings of clocks. No range of integers limits them."""
+    if model.clocks is None:
+        return frozenset()
+    found: set[Symbol] = {*model.clocks.clocks, *model.clocks.starts, *model.clocks.deadlines}
+    numeric = {s for s in model.symbols if INT in sorts_inside(model, *s.arguments, s.result)}
+    count = 0
+    while count != len(found):
+        count = len(found)
+        for action in model.actions:
+            timed = found | _timed_parameters(action, found)
+            found |= {
+                update.symbol
+                for update in action.updates
+                if update.symbol in numeric and _carries(update.value, timed)
+            }
+    return frozenset(found)
+
+
+def _timed_parameters(action: Action, symbols: Set[Symbol]) -> set[Var]:
+    found: set[Var] = set()
+    for formula in (action.guard, *(content.formula for content in action.contents)):
+        for atom in subterms(formula):
+            if isinstance(atom, Apply) and atom.symbol in symbols:
+                found.update(v for v in atom.arguments if isinstance(v, Var) and v.sort == INT)
+    for content in action.contents:
+        if _carries(content.formula, symbols | found):
+            found.update(content.variables)
+    return found
+
+
+def _carries(term: Term, timed: Set[Symbol | Var]) -> bool:
+    """Whether a value flows from some symbols or variables into a term, not only a decision."""
+    match term:
+        case Var():
+            return term in timed
+        case Apply(symbol=symbol):
+            return symbol in timed
+        case AtMost():
+            return False
+        case Ite(then=then, otherwise=otherwise):
+            return _carries(then, timed) or _carries(otherwise, timed)
+        case _:
+            return any(_carries(child, timed) for child in children(term))

@@ -1,0 +1,316 @@
+"""Links as liveness checking needs them: with undelivered sends, and without needless backlog.
+
+A reliable message on default links gets a relation of the sends that are still *undelivered*. Such
+a message can also arrive and be ignored. Other links have their pending relations for that.
+
+A backlog that grows for ever fits in no instance, so it would hide every lasso that has it. Two
+kinds of backlog make no difference to any node, and are dropped unless a formula can observe them:
+
+- Messages to a node that has stopped, or has become *deaf*: it takes no more messages. Only a node
+  that fairness does not rely on can become deaf.
+- Copies on a full at-most-once link that is not reliable. They are the lost ones.
+
+Every execution of the resulting model is one of the original, with links that are large enough.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from accordant.finite.links import observed, pending_symbols, placement
+from accordant.finite.normal import assume
+from accordant.finite.priority import event_inputs, refused
+from accordant.model.forms import transform
+from accordant.model.system import (
+    Action,
+    Crashed,
+    Eventuality,
+    Forged,
+    LinkLayout,
+    Model,
+    Received,
+    Update,
+)
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    TRUE,
+    Apply,
+    Element,
+    Sort,
+    Symbol,
+    Term,
+    Var,
+    conjunction,
+    conjuncts,
+    disjunction,
+    equal,
+    exists,
+    negation,
+)
+from accordant.modelcheck.untimed import formals
+
+DEAFENING: Final = "become deaf"
+"""The handler name of the steps by which a node becomes deaf. Counterexamples do not show them."""
+
+
+def link_of(model: Model, action: Action) -> LinkLayout | None:
+    """Return the link from which an action receives, unless it is a default one."""
+    message = action.trigger.message if isinstance(action.trigger, Received) else None
+    return next((link for link in model.links if link.message == message), None)
+
+
+def deliveries(model: Model, action: Action) -> Iterator[tuple[Symbol, tuple[Term, ...], Term]]:
+    """Yield each history that a handler receives from, the row, and when it is that history.
+
+    The row of a broadcast has the receiver as a last, further column.
+    """
+    node, trigger = action.node, action.trigger
+    assert isinstance(trigger, Received)
+    (layout,) = (message for message in model.messages if message.name == trigger.message)
+    for history in layout.histories:
+        target = history.receiver or history.broadcast_to
+        if history.sender != trigger.sender.sort or target != node.sort:
+            continue
+        terms: list[Term] = [trigger.sender]
+        if history.receiver is not None:
+            terms.append(node)
+        conditions: list[Term] = []
+        present = iter(history.present)
+        for field in trigger.fields:
+            if field.present is None:
+                terms += field.variables
+            elif (some := next(present)) is None:
+                terms += (field.present, *field.variables)
+            elif some:
+                conditions.append(field.present)
+                terms += field.variables
+            else:
+                conditions.append(negation(field.present))
+        if history.receiver is None:
+            terms.append(node)
+        yield history.symbol, tuple(terms), conjunction(conditions)
+
+
+def undelivered(history: Symbol, row: Sequence[Term]) -> Apply:
+    """Return that a reliable message on default links was sent after its last delivery."""
+    symbol = Symbol(f"undelivered {history.name}", tuple(t.sort for t in row), BOOL, mutable=True)
+    return Apply(symbol, tuple(row))
+
+
+def stays_up(model: Model, node: Var, without: Collection[str]) -> Term:
+    """Return that a node is correct. Only between two such nodes is a link reliable."""
+    if node.sort.name in without:
+        return FALSE
+    return negation(disjunction((_has_stopped(model, node), _is_faulty(model, node))))
+
+
+def must_advance(model: Model, sender: Var, receiver: Var) -> Term:
+    """Return that a fifo link has a reliable message, so all ahead of it must be delivered too."""
+    fifo = [
+        (link.reliable, pending.symbol)
+        for link in model.links
+        for pending in link.pending
+        if link.order == "fifo" and pending.symbol.arguments[:2] == (sender.sort, receiver.sort)
+    ]
+    if all(reliable for reliable, _ in fifo):
+        return TRUE
+    cases = []
+    for symbol in (symbol for reliable, symbol in fifo if reliable):
+        rest = formals(symbol.arguments)[2:]
+        cases.append(exists(rest, Apply(symbol, (sender, receiver, *rest))))
+    return disjunction(cases)
+
+
+def with_links(model: Model, claim: Eventuality) -> Model:
+    """Return the model in which to check a property; see the module's description."""
+    if not model.links:
+        return model
+    seen = observed(model, (claim.before, claim.after))
+    model = _with_undelivered(model, claim.without)
+    model = _with_loss(model, claim.without, seen)
+    for role, _ in model.role_sorts():
+        model = _without_backlog(model, role, role.name in claim.without, seen)
+    return model
+
+
+def _with_relations(model: Model, symbols: Collection[Symbol], actions: Sequence[Action]) -> Model:
+    """Return the model with other actions, and with further relations that are empty at first."""
+    empty = (Update(symbol, formals(symbol.arguments), FALSE) for symbol in symbols)
+    return replace(
+        model,
+        symbols=(*model.symbols, *symbols),
+        initial=(*model.initial, *empty),
+        actions=tuple(actions),
+    )
+
+
+def _phase_is(model: Model, node: Var, phase: str) -> Term:
+    """Return that a node is in a phase; one of a role without phases is always up."""
+    for symbol in model.symbols:
+        if symbol.kind == "phase" and symbol.arguments == (node.sort,):
+            return equal(Apply(symbol, (node,)), Element(phase, symbol.result))
+    return TRUE if phase == "Up" else FALSE
+
+
+def _has_stopped(model: Model, node: Var) -> Term:
+    stops = any(a.role == node.sort.name and a.trigger == Crashed(True) for a in model.actions)
+    return _phase_is(model, node, "Down") if stops else FALSE
+
+
+def _is_faulty(model: Model, node: Var) -> Term:
+    return disjunction(Apply(b.faulty, (node,)) for b in model.byzantine if b.role == node.sort)
+
+
+# --- reliable messages on default links --------------------------------------------------------
+
+
+def _with_undelivered(model: Model, without: Collection[str]) -> Model:
+    handlers: dict[tuple[str, Sort, Sort], list[Action]] = {}
+    for action in model.actions:
+        link, trigger = link_of(model, action), action.trigger
+        if not (link and link.order == "any" and link.reliable and isinstance(trigger, Received)):
+            continue
+        if action.role not in without and trigger.sender.sort.name not in without:
+            channel = (link.message, trigger.sender.sort, action.node.sort)
+            handlers.setdefault(channel, []).append(action)
+    ignoring = [_ignoring(model, group) for group in handlers.values()]
+    relations = {
+        history: undelivered(history, row).symbol
+        for action in ignoring
+        for history, row, _ in deliveries(model, action)
+    }
+    actions = [_noting(model, action, relations) for action in (*model.actions, *ignoring)]
+    return _with_relations(model, relations.values(), actions)
+
+
+def _noting(model: Model, action: Action, relations: Mapping[Symbol, Symbol]) -> Action:
+    """Return the action with updates of the undelivered sends; `relations` has them by history."""
+    taken = deliveries(model, action) if isinstance(action.trigger, Received) else ()
+    received = {history: (row, condition) for history, row, condition in taken}
+    sent = {update.symbol: update for update in action.updates}
+    updates = []
+    for history, symbol in relations.items():
+        columns, new = formals(symbol.arguments), FALSE
+        if history in sent and not isinstance(action.trigger, Forged):
+            own = sent[history].formals
+            columns = (*own, *columns[len(own) :])
+            new = assume(sent[history].value, Apply(history, own), False)
+        kept: Term = Apply(symbol, columns)
+        if history in received:
+            row, condition = received[history]
+            kept = conjunction(
+                (kept, negation(conjunction((condition, *map(equal, columns, row)))))
+            )
+        if history in received or new != FALSE:
+            updates.append(Update(symbol, columns, disjunction((new, kept))))
+    return replace(action, updates=(*action.updates, *updates))
+
+
+def _ignoring(model: Model, handlers: Sequence[Action]) -> Action:
+    """Return the action in which an undelivered message arrives, and no handler accepts it."""
+    first, trigger = handlers[0], handlers[0].trigger
+    assert isinstance(trigger, Received)
+    event = (first.node, *event_inputs(first))
+    due = disjunction(
+        conjunction((condition, undelivered(history, row)))
+        for history, row, condition in deliveries(model, first)
+    )
+    name = f"ignore_{trigger.message}_from_{trigger.sender.sort}"
+    guard = conjunction((_phase_is(model, first.node, "Up"), due))
+    action = Action(
+        f"{first.role}.{name}", first.role, name, first.node, trigger, (), (), event, guard, (), ()
+    )
+    return refused(handlers, action)
+
+
+# --- backlog -----------------------------------------------------------------------------------
+
+
+def _with_loss(model: Model, without: Collection[str], seen: Collection[Symbol]) -> Model:
+    """Let a copy on a lossy link replace the one in the last position, which is then lost."""
+    columns = {
+        pending.symbol: -1 - pending.rounds
+        for link in model.links
+        for pending in link.pending
+        if link.order == "at most once" and pending.symbol not in seen
+        if not link.reliable or pending.symbol.arguments[0].name in without
+    }
+    if not columns or model.positions is None:
+        return model
+    less, later = model.orders[model.positions], Var("later position", model.positions)
+
+    def unless_last(atom: Apply) -> Term:
+        if atom.symbol not in columns:
+            return atom
+        position = atom.arguments[columns[atom.symbol]]
+        return conjunction((atom, exists((later,), Apply(less, (position, later)))))
+
+    actions = []
+    for action in model.actions:
+        new = {part: transform(part, unless_last) for part in placement(model, action)}
+        guard, above = (
+            conjunction(new.get(part, part) for part in conjuncts(whole))
+            for whole in (action.guard, action.above)
+        )
+        actions.append(replace(action, guard=guard, above=above))
+    return replace(model, actions=tuple(actions))
+
+
+def _without_backlog(model: Model, role: Sort, exempt: bool, seen: Collection[Symbol]) -> Model:
+    """Drop the messages to those nodes of a role that have stopped or become deaf."""
+    pending = pending_symbols(model)
+    dropped = [s for s in model.symbols if s in pending and s.arguments[1] == role]
+    dropped = [symbol for symbol in dropped if symbol not in seen]
+    stopping = [a for a in model.actions if a.role == role.name and a.trigger == Crashed(True)]
+    node, deaf = Var("self", role), Symbol(f"deaf {role}", (role,), BOOL, mutable=True)
+    unreliable = TRUE if exempt else _is_faulty(model, node)
+    if not dropped or (unreliable == FALSE and not stopping):
+        return model
+
+    def is_deaf(one: Var) -> Term:
+        return FALSE if unreliable == FALSE else Apply(deaf, (one,))
+
+    def clearing(one: Var) -> Iterator[Update]:
+        for symbol in dropped:
+            row = formals(symbol.arguments)
+            others = negation(equal(row[1], one))
+            yield Update(symbol, row, conjunction((Apply(symbol, row), others)))
+
+    def dropping(update: Update) -> Update:
+        if update.symbol not in dropped:
+            return update
+        to = update.formals[1]
+        gone = (is_deaf(to), _has_stopped(model, to))
+        return replace(update, value=conjunction((update.value, *map(negation, gone))))
+
+    actions = []
+    for action in model.actions:
+        guard, updates = action.guard, tuple(map(dropping, action.updates))
+        link = link_of(model, action)
+        if action.role == role.name and link is not None and link.pending:
+            guard = conjunction((guard, negation(is_deaf(action.node))))
+        if action in stopping:
+            updates += tuple(clearing(action.node))
+        actions.append(replace(action, guard=guard, updates=updates))
+    if unreliable == FALSE:
+        return replace(model, actions=tuple(actions))
+    (any_,) = formals((role,))
+    noted = Update(deaf, (any_,), disjunction((is_deaf(any_), equal(any_, node))))
+    deafening = Action(
+        name=f"{role}.{DEAFENING}",
+        role=role.name,
+        handler=DEAFENING,
+        node=node,
+        trigger=Forged("", role, None, ()),
+        choices=(),
+        contents=(),
+        parameters=(node,),
+        guard=conjunction((unreliable, negation(is_deaf(node)))),
+        updates=(noted, *clearing(node)),
+        assertions=(),
+    )
+    return _with_relations(model, (deaf,), (*actions, deafening))
