@@ -21,10 +21,16 @@ from accordant.errors import UsageError
 from accordant.finite.integers import needs_range
 from accordant.frontend import Compiled, compile_within
 from accordant.model.system import Model
-from accordant.model.term import INT
 from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import Ending, Exploration, ExploreOptions
-from accordant.modelcheck.scope import Scope, integer_name, is_single, length_names, sized_sorts
+from accordant.modelcheck.scope import (
+    Scope,
+    integer_name,
+    is_single,
+    length_names,
+    size_names,
+    sized_sorts,
+)
 from accordant.native.engine import Progress
 from accordant.report.ci.outcome import Outcome
 from accordant.report.html.document import Part
@@ -191,10 +197,13 @@ def _result(one: Compiled, found: Exploration, sizes: Mapping[str, int]) -> Expl
 
 def instance_sizes(size: Mapping[str, int] | str | None, model: Model) -> dict[str, int]:
     """Return the sizes of roles and types, and the values of parameters, checked for a model."""
-    known = [*sized_sorts(model), *(a.parameter for a in model.assumptions)]
+    named = size_names(model)
+    sorts = [name for name in sized_sorts(model) if name not in named.values()]
+    known = [*sorts, *(a.parameter for a in model.assumptions)]
     integers = [integer_name(model)] if needs_range(model) else []
     lengths = length_names(model)
-    known += [*integers, *lengths]
+    limits = [name for name in named if name != integer_name(model)]  # of links and of ticks
+    known += [*integers, *lengths, *limits]
     sizes = calls.sizes_of("--size", size)
     for name, number in sizes.items():
         if name not in known:
@@ -207,9 +216,11 @@ def instance_sizes(size: Mapping[str, int] | str | None, model: Model) -> dict[s
             raise UsageError(f"--size: {name} is a `single` role, so it has one node")
         if number > _RADIUS and name in integers:
             raise UsageError(f"--size: {name} is at most {_RADIUS}")
-        if number > _LENGTH and name in lengths:
+        if number < 1 and name in limits:
+            raise UsageError(f"--size: {name} is at least 1")
+        if number > _LENGTH and name in (*lengths, *limits):
             raise UsageError(f"--size: {name} is at most {_LENGTH}")
     # The length of one sort of lists comes after that of all, and so replaces it.
     given = {one: sizes[name] for name in lengths if name in sizes for one in lengths[name]}
-    others = {INT.name if n in integers else n: sizes[n] for n in sizes if n not in lengths}
+    others = {named.get(n, n): sizes[n] for n in sizes if n not in lengths}
     return others | given

@@ -11,7 +11,7 @@ its own clock alone runs fast, or any one clock alone runs slow.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TypeAlias, cast
 
@@ -165,7 +165,7 @@ def _comparisons(model: Model) -> Iterator[tuple[_Linear, Term]]:
     """Yield each comparison with a clock as `form <= 0`, and a formula that binds its variables."""
     claims = [claim.formula for claim in model.properties]
     claims += (s.expectation for s in model.scenarios if not isinstance(s.expectation, str))
-    contexts: list[tuple[Sequence[Term], Mapping[Var, Term]]] = [((c,), {}) for c in claims]
+    contexts: list[tuple[list[Term], Mapping[Var, Term]]] = [([c], {}) for c in claims]
     for action in model.actions:
         terms = [action.guard, *(content.formula for content in action.contents)]
         terms += (*(u.value for u in action.updates), *(a.formula for a in action.assertions))

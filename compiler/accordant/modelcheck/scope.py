@@ -14,7 +14,6 @@ from itertools import combinations, islice, product
 from typing import NamedTuple, assert_never
 
 from accordant.finite.integers import RADIUS, integer_range, intervals, needs_range
-from accordant.finite.links import burst
 from accordant.finite.naming import element_names, prefixes
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import LENGTH, with_ranges
@@ -189,7 +188,7 @@ class Sizes(NamedTuple):
         }
         if self.link and model.positions is not None:
             name = model.positions.name
-            sizes[name] = given.get(name, max(self.link, burst(model)))
+            sizes[name] = given.get(name, self.link)
         if self.ticks and has_ticks(model):
             sizes[TICKS] = given.get(TICKS, self.ticks)
         return sizes

@@ -28,6 +28,7 @@ from pysat.card import ITotalizer
 
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.integers import has_integers
+from accordant.finite.links import burst
 from accordant.model.sorts import RoleSort
 from accordant.model.system import Model
 from accordant.modelcheck.bmc.expansion import Expansion, Instance
@@ -455,7 +456,8 @@ def search_scopes(model: Model) -> Iterator[tuple[int, Scope]]:
     def sizes(voting: int, others: int, ranks: int) -> tuple[tuple[str, int], ...]:
         roles = (d.sort.name for d in model.sorts_of(RoleSort) if d.the is None)
         given = {name: voting for name in roles if name in voters}
-        return tuple(Sizes(others, 2, ranks, set=ranks, link=ranks).by_name(model, given).items())
+        link = max(ranks, burst(model))
+        return tuple(Sizes(others, 2, ranks, set=ranks, link=link).by_name(model, given).items())
 
     plans = [(voting, 2, 3) for voting in ((1, 2, 3, 4) if voters else (2,))]
     if ordered:

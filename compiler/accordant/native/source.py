@@ -24,7 +24,7 @@ from accordant.native.layout import WORD, Cells, Layout
 from accordant.native.symmetry import ABOUT, most_elements
 from accordant.native.writer import Writer
 
-CLOCKS = "the native engine has no clocks"
+_CLOCKS = "the native engine has no clocks"
 """Why a model in which time passes is not compiled: their readings fit in no range."""
 
 _PARTS = ("states.h", "symmetry.h", "search.h", "walks.h", "kept.h")
@@ -226,7 +226,7 @@ def _inputs(model: Model, layout: Layout) -> int:
 def check_size(layout: Layout, sparse: bool = False) -> None:
     """Raise `TooLarge` if states are so large that visiting some of them finds nothing."""
     if has_ticks(layout.model):
-        raise TooLarge(CLOCKS)
+        raise TooLarge(_CLOCKS)
     for sort in sorted(layout.ranged, key=str):
         if layout.size(sort) > _RANGE:
             raise TooLarge(f"`{sort}` has more than {_RANGE:,} values at this size")

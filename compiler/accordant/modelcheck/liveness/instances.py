@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, OutOfTime
+from accordant.finite.links import burst
 from accordant.finite.rigid import all_sets
 from accordant.finite.structure import Structure, Value
 from accordant.finite.unbounded import SETS
@@ -49,7 +50,7 @@ _LONGER = 4
 """The greatest length of lists in such an attempt."""
 
 _CAPACITY = 2
-"""The capacity of links, unless a step needs more. A second attempt has twice as much."""
+"""The capacity of links. If one is full, a second attempt has at least twice as much."""
 
 _FULL = "place on a full link"
 _CUT = "a step leaves the range of integers"
@@ -198,7 +199,7 @@ def _with_wider_ranges(model: Model, scope: Scope) -> list[Scope]:
 
 def _with_longer_links(model: Model, scope: Scope) -> Scope:
     assert model.positions is not None
-    return scope.resized(model.positions.name, 2 * scope.size(model.positions.name))
+    return scope.resized(model.positions.name, max(2 * _CAPACITY, burst(model)))
 
 
 def _includes(scope: Scope, other: Scope) -> bool:

@@ -194,7 +194,8 @@ def _noting(model: Model, action: Action, relations: Mapping[Symbol, Symbol]) ->
     sent = {update.symbol: update for update in action.updates}
     updates = []
     for history, symbol in relations.items():
-        columns, new = formals(symbol.arguments), FALSE
+        columns = formals(symbol.arguments)
+        new: Term = FALSE
         if history in sent and not isinstance(action.trigger, Forged):
             own = sent[history].formals
             columns = (*own, *columns[len(own) :])
@@ -233,7 +234,7 @@ def _ignoring(model: Model, handlers: Sequence[Action]) -> Action:
 def _with_loss(model: Model, without: Collection[str], seen: Collection[Symbol]) -> Model:
     """Let a copy on a lossy link replace the one in the last position, which is then lost."""
     columns = {
-        pending.symbol: -1 - pending.rounds
+        pending.symbol: pending.position
         for link in model.links
         for pending in link.pending
         if link.order == "at most once" and pending.symbol not in seen

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.exhaustive import Ending, Exploration, Visited
+from accordant.modelcheck.scope import TICKS
 from accordant.report.text.executions import trace_diagram, trace_text
 from accordant.report.text.links import exclusion_lines
 from accordant.report.text.plurals import plural
@@ -26,7 +27,9 @@ ENDINGS: Mapping[Ending, str] = {
 def exploration_lines(model: Model, path: str, found: Exploration) -> Iterator[str]:
     """Yield the report; its last line is the verdict."""
     yield f"{path}: {model.name}"
-    if found.without is not None:
+    if any(TICKS in dict(instance.scope.sizes) for instance in found.visited):
+        yield "  The reference evaluator runs the search, with selected amounts of time."
+    elif found.without is not None:
         yield f"  slow: {found.without}, so the reference evaluator runs the search."
         yield "  With a C compiler it is 1,000 times faster: `pip install ziglang`."
     for instance in found.visited:
