@@ -90,13 +90,13 @@ def test_a_single_send_arrives_only_on_a_reliable_link(order: str) -> None:
     holds = leads_to(two(f"reliable {order}", ARRIVES))
     assert isinstance(holds, Possible)
     assert not any(instance.lacks for instance in holds.instances)
-    assert handlers(leads_to(two(order, ARRIVES))) == ["on_go"]
+    assert handlers(leads_to(two(order, ARRIVES))) == ["on_request_go"]
 
 
 @pytest.mark.parametrize("order", ["", "at most once"])
 def test_a_reliable_message_can_arrive_too_early_and_be_ignored(order: str) -> None:
     taken = handlers(leads_to(two(f"reliable {order}", ARRIVES, "when first")))
-    assert taken[0] == "on_go"
+    assert taken[0] == "on_request_go"
     assert taken[1].startswith(("skip_", "ignore_"))
     assert taken[2:] == ["on_first"]
 
@@ -112,7 +112,7 @@ def test_a_reliable_message_takes_along_those_ahead_of_it() -> None:
         leads_to(first.replace("message Second", "message Second reliable")), Possible
     )
     stalls = leads_to(second.replace("message First", "message First reliable"))
-    assert handlers(stalls) == ["on_go", "on_first"]
+    assert handlers(stalls) == ["on_request_go", "on_first"]
 
 
 @pytest.mark.parametrize("order", ORDERS)
@@ -121,7 +121,9 @@ def test_reliability_needs_both_ends(order: str) -> None:
     for role in ("Sender", "Receiver"):
         stops = text.replace(f"{role} single never crashes", f"{role} single stops")
         assert "crash" in handlers(leads_to(stops))
-        assert handlers(leads_to(text.replace("arrives:", f"arrives without {role}:"))) == ["on_go"]
+        assert handlers(leads_to(text.replace("arrives:", f"arrives without {role}:"))) == [
+            "on_request_go"
+        ]
 
 
 @pytest.mark.parametrize("order", ORDERS)
@@ -228,7 +230,7 @@ def test_stepping_offers_only_the_head_of_a_link() -> None:
     while path.offers:
         offered.append([offer.step.action.handler for offer in path.offers])
         path.take(path.offers[0])
-    assert offered == [["on_go"], ["on_first"], ["on_second"]]
+    assert offered == [["on_request_go"], ["on_first"], ["on_second"]]
 
 
 def test_a_scenario_cannot_overtake_on_a_fifo_link() -> None:
@@ -237,6 +239,6 @@ def test_a_scenario_cannot_overtake_on_a_fifo_link() -> None:
         scenarios.decide(model, model.scenarios[0], 60).verdict
         for model in (model_of(two(order, claim)) for order in ("at most once", "fifo"))
     ]
-    assert handlers(verdicts[0]) == ["on_go", "on_second"]
+    assert handlers(verdicts[0]) == ["on_request_go", "on_second"]
     assert isinstance(verdicts[1], Impossible)
     assert "next on its link" in verdicts[1].reason

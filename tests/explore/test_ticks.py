@@ -99,7 +99,7 @@ def test_explore_finds_a_shortest_execution(tmp_path: Path) -> None:
 def test_ticks_lead_to_a_threshold_and_to_just_before_it() -> None:
     model = model_of(LEASE)
     path = Execution(model, small_scope(model, {"Client": 1}))
-    for handler in ("on_acquire", "on_ask"):
+    for handler in ("on_request_acquire", "on_ask"):
         path.take(next(offer for offer in path.offers if offer.step.action.handler == handler))
     assert model.clocks is not None
     server = Var("server", Sort("Server"))
@@ -119,9 +119,15 @@ def test_time_passes_between_the_given_steps_of_a_scenario() -> None:
 
 
 def test_open_steps_include_ticks() -> None:
-    lines = "with a: Client\n    a: request Acquire\n    ...\n    expect 0 < a.until and a.until <= a.now"
+    expired = "0 < a.until and a.until <= a.now"
+    lines = f"with a: Client\n    a: request Acquire\n    ...\n    expect {expired}"
     model = model_of(f"{LEASE}scenario s:\n    {lines}\n")
-    assert sorted(handlers(model, scenario(model))) == ["on_acquire", "on_ask", "on_grant", "tick"]
+    assert sorted(handlers(model, scenario(model))) == [
+        "on_ask",
+        "on_grant",
+        "on_request_acquire",
+        "tick",
+    ]
 
 
 def test_a_scenario_that_other_ticks_might_allow_is_unknown() -> None:
@@ -135,7 +141,7 @@ def test_a_scenario_that_other_ticks_might_allow_is_unknown() -> None:
 def test_a_scenario_with_timers_alone_is_decided() -> None:
     ring = "    Node: timeout bell\n    expect Node.rung"
     model = alarm(f"scenario s:\n    Node: request Set\n{ring}")
-    assert handlers(model, scenario(model)) == ["on_set", "tick", "on_timeout_bell"]
+    assert handlers(model, scenario(model)) == ["on_request_set", "tick", "on_timeout_bell"]
     verdict = scenario(alarm(f"scenario s:\n{ring}"))
     assert isinstance(verdict, Impossible)
     assert verdict.reason == "the timer is not armed"
@@ -148,7 +154,7 @@ def test_safety_with_timers_alone_has_a_finite_instance(tmp_path: Path) -> None:
     assert (result.status, [instance.states for instance in result.instances]) == ("holds", [4])
     model = alarm("safety silent: not Node.rung")
     found = Search(model).find_violation("silent")
-    assert handlers(model, found) == ["on_set", "tick", "on_timeout_bell"]
+    assert handlers(model, found) == ["on_request_set", "tick", "on_timeout_bell"]
 
 
 def test_liveness_with_timers_alone_is_decided() -> None:
@@ -161,7 +167,7 @@ def test_liveness_with_timers_alone_is_decided() -> None:
         eventually.decide(model, model.eventualities[0], 60),
         possible.decide(model, model.possibilities[0], 60),
     ):
-        assert handlers(model, result.verdict) == ["on_set", "crash"]
+        assert handlers(model, result.verdict) == ["on_request_set", "crash"]
 
 
 def test_a_lasso_has_its_ticks() -> None:

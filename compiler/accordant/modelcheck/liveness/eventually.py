@@ -98,8 +98,11 @@ class _LeadsTo(Survey):
         for action, sorts in zip(asked.model.actions[asked.actions :], asked.lacks, strict=True):
             if sorts and any(missing & instance.rows_of(u.symbol) for u in action.updates):
                 lacks |= {sort.name for sort in sorts}
-        if self.model.positions is not None and missing & instance.rows_of(FULL.symbol("can")):
-            lacks.add(self.model.positions.name)
+        if self.model.positions is not None:  # a full link can also keep the premise from holding
+            full = instance.rows_of(FULL.symbol("can"))
+            lacks |= (
+                {self.model.positions.name} if any(m.can & full for m in space.marks) else set()
+            )
         return lacks
 
     def conclude(self) -> Reachable | Unknown | None:

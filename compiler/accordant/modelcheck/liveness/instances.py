@@ -50,7 +50,7 @@ _LONGER = 4
 """The greatest length of lists in such an attempt."""
 
 _CAPACITY = 2
-"""The capacity of links. If one is full, a second attempt has at least twice as much."""
+"""The capacity of links. A required instance with a full link is checked again with more."""
 
 _FULL = "place on a full link"
 _CUT = "a step leaves the range of integers"
@@ -125,7 +125,7 @@ class Survey:
                     if _is_cut(found):
                         wider = self._scope(larger, needed=False)
                         found = found if isinstance(wider, Skipped) else wider
-                if isinstance(found, Explored) and _FULL in found.lacks:
+                if needed and isinstance(found, Explored) and _FULL in found.lacks:
                     wider = self._scope(_with_longer_links(self.model, scope), needed=False)
                     found = found if isinstance(wider, Skipped) else wider
                 match found:

@@ -20,10 +20,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.links import observed, pending_symbols, placement
+from accordant.finite.links import new_positions, observed, pending_symbols, placement, unblocked
 from accordant.finite.normal import assume
 from accordant.finite.priority import event_inputs, refused
-from accordant.model.forms import transform
+from accordant.model.forms import lift_conditionals, negation_normal, transform
+from accordant.model.sorts import OrderedSort
 from accordant.model.system import (
     Action,
     Crashed,
@@ -40,6 +41,7 @@ from accordant.model.term import (
     TRUE,
     Apply,
     Element,
+    Not,
     Sort,
     Symbol,
     Term,
@@ -50,6 +52,8 @@ from accordant.model.term import (
     equal,
     exists,
     negation,
+    subterms,
+    symbols_of,
 )
 from accordant.modelcheck.untimed import formals
 
@@ -135,6 +139,35 @@ def with_links(model: Model, claim: Eventuality) -> Model:
     for role, _ in model.role_sorts():
         model = _without_backlog(model, role, role.name in claim.without, seen)
     return model
+
+
+def with_endless_copies(model: Model) -> Model:
+    """Return a model in which pending messages stay pending, and arrive in any order.
+
+    No link is ever full there, and it has all steps of the original unless a formula observes
+    pending messages. So what cannot be reached there cannot with links of any capacity.
+    """
+    pending, actions = pending_symbols(model), []
+    assert model.positions is not None
+    declaration = model.sort(model.positions.name)
+    assert isinstance(declaration, OrderedSort)
+
+    def is_monotone(part: Term) -> bool:
+        negated = (t for t in subterms(negation_normal(lift_conditionals(part))) if type(t) is Not)
+        return pending.isdisjoint(symbol for term in negated for symbol in symbols_of(term))
+
+    def growing(update: Update) -> Update:
+        old = Apply(update.symbol, update.formals)
+        grown = replace(update, value=disjunction((old, update.value)))
+        return grown if update.symbol in pending else update
+
+    for action in model.actions:
+        free = unblocked(model, action)
+        first = (equal(v, Apply(declaration.zero, ())) for v in new_positions(model, action))
+        guard = conjunction((*filter(is_monotone, conjuncts(free.guard)), *first))
+        updates = tuple(map(growing, action.updates))
+        actions.append(replace(free, parameters=action.parameters, guard=guard, updates=updates))
+    return replace(model, actions=tuple(actions))
 
 
 def _with_relations(model: Model, symbols: Collection[Symbol], actions: Sequence[Action]) -> Model:

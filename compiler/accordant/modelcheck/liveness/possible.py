@@ -31,6 +31,7 @@ from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import inputs
+from accordant.finite.links import observed
 from accordant.finite.priority import Rivals
 from accordant.finite.ranges import collection_sorts, computed_sorts, sorts_inside
 from accordant.finite.structure import Structure
@@ -50,6 +51,7 @@ from accordant.modelcheck.initial_states import Keys
 from accordant.modelcheck.liveness.fairness import looked_at
 from accordant.modelcheck.liveness.instances import TIMED, Survey, cached, with_ticks
 from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.links import with_endless_copies
 from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.untimed import untimed
@@ -160,7 +162,10 @@ class _Reachability(Survey):
             return True
         escapes = None
         if not self.lacking and self._undecided < _DOUBTS and self._effort > 0:
-            escapes = self._escapes_with_more(instance.state(self.model, state))
+            stuck = instance.state(self.model, state)
+            if self.relaxed is not None and self.relaxed._escapes_with_more(stuck) is False:
+                return True
+            escapes = self._escapes_with_more(stuck)
         if escapes is False:
             return True
         self._undecided += escapes is None
@@ -223,6 +228,14 @@ class _Reachability(Survey):
                     seen.add((keys(after), now))
                     reached.append((after, now))
         return None if cramped else False
+
+    @cached_property
+    def relaxed(self) -> _Reachability | None:
+        """The same question for links that are never full, since retransmission fills any other."""
+        if self.model.positions is None or observed(self.model, (self.possibility.formula,)):
+            return None
+        model = with_endless_copies(self.model)
+        return _Reachability(model, self.possibility, self.deadline, self.states)
 
     @cached_property
     def other_picks(self) -> dict[bool, dict[str, Term]]:
