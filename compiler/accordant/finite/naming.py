@@ -10,11 +10,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, assert_never
+from typing import Any, assert_never, cast
 
 from accordant.finite.evaluate import carrier
 from accordant.finite.operations import rank
 from accordant.finite.ranges import collection_sorts, computed_sorts
+from accordant.finite.relative import Pair, Pairs
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import Flat, flat_text, leaves
 from accordant.model.sorts import (
@@ -95,14 +96,11 @@ class Naming:
             for element, name in zip(elements, shown, strict=True):
                 names[declaration.sort, element] = str(element) if named else name
         for quorum in model.quorums:
-            rows = structure.relations[quorum.member]
-            for element in structure.carriers[quorum.sort]:
-                members = [
-                    names[quorum.of, node]
-                    for node in structure.carriers[quorum.of]
-                    if (node, element) in rows
-                ]
-                names[quorum.sort, element] = "{" + ", ".join(members) + "}"
+            nodes, elements = structure.carriers[quorum.of], structure.carriers[quorum.sort]
+            tables = [structure.relations[s] for s in (quorum.member, quorum.base) if s is not None]
+            for element in () if isinstance(cast(object, elements), Pairs) else elements:
+                sets = ([names[quorum.of, n] for n in nodes if (n, element) in t] for t in tables)
+                names[quorum.sort, element] = " of ".join("{" + ", ".join(s) + "}" for s in sets)
         naming = Naming(names, collection_sorts(model))
         for declaration in model.sorts_of(SetSort):
             for element in structure.carriers[declaration.sort]:
@@ -129,6 +127,9 @@ class Naming:
         """Return the name of `element` of `sort`; Booleans are `true` and `false`."""
         if isinstance(element, bool):
             return "true" if element else "false"
+        if isinstance(element, Pair) and (sort, element) not in self.names:  # too many to name all
+            sets = (sorted(map(str, nodes)) for nodes in (element.members, element.base))
+            return " of ".join("{" + ", ".join(nodes) + "}" for nodes in sets)
         if sort in self.collections:
             return self._collection(self.collections[sort], element)
         return self.names.get((sort, element), str(element))

@@ -17,6 +17,7 @@ from accordant.finite.integers import RADIUS, integer_range, intervals, needs_ra
 from accordant.finite.naming import element_names, prefixes
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import LENGTH, with_ranges
+from accordant.finite.relative import Pair, Pairs
 from accordant.finite.timed import has_ticks
 from accordant.model.sorts import (
     DeclaredSort,
@@ -271,8 +272,13 @@ def _assumed(
 def quorum_sets(quorum: QuorumLayout, scope: Scope) -> tuple[tuple[int, ...], ...]:
     """Return the quorums of a scope as tuples of places of elements, smaller ones first.
 
-    Where there may be none of them, the empty set is there in any case.
+    Where there may be none of them, the empty set is there in any case. The quorums of a set are
+    the members of the `quorum_pairs`, in that order.
     """
+    if quorum.base is not None:
+        places = range(scope.size(quorum.of.name))
+        pairs = quorum_pairs(quorum, scope)
+        return tuple(tuple(place for place in places if place in pair.members) for pair in pairs)
     totals, parameters = dict(scope.sizes), dict(scope.parameters)
     total = quorum.number or scope.size(quorum.of.name)
     found = tuple(
@@ -282,6 +288,14 @@ def quorum_sets(quorum: QuorumLayout, scope: Scope) -> tuple[tuple[int, ...], ..
         for members in combinations(range(total), size)
     )
     return ((), *found) if quorum.met is not None and () not in found else found
+
+
+def quorum_pairs(
+    quorum: QuorumLayout, scope: Scope, nodes: Sequence[Hashable] | None = None
+) -> tuple[Pair, ...]:
+    """Return the quorums of all sets of `nodes`, or of their places."""
+    among = range(scope.size(quorum.of.name)) if nodes is None else nodes
+    return Pairs.of(quorum, among, dict(scope.sizes), dict(scope.parameters)).listed
 
 
 def meets(quorum: QuorumLayout, scope: Scope, size: int) -> bool:
@@ -322,6 +336,8 @@ def carriers(model: Model, scope: Scope) -> dict[Sort, tuple[Hashable, ...]]:
         if scope.free_quorums:
             count = scope.size(quorum.sort.name)
             found[quorum.sort] = tuple(f"{names[quorum.sort]}{i}" for i in range(count))
+        elif quorum.base is not None:
+            found[quorum.sort] = quorum_pairs(quorum, scope, found[quorum.of])
         else:
             nodes = found[quorum.of]
             found[quorum.sort] = tuple(

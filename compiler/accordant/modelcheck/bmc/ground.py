@@ -44,7 +44,14 @@ from accordant.modelcheck.bmc.expander import (
     equated,
 )
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Circuit, Literal
-from accordant.modelcheck.scope import Scope, carriers, meets, most_faulty, quorum_sets
+from accordant.modelcheck.scope import (
+    Scope,
+    carriers,
+    meets,
+    most_faulty,
+    quorum_pairs,
+    quorum_sets,
+)
 
 __all__ = [
     "Choice",
@@ -238,6 +245,12 @@ class Grounder(Expander):
                     for place, members in enumerate(sets)
                     for node in self._ranges[quorum.of]
                 }
+                if quorum.base is not None:
+                    self.relations[quorum.base] = {
+                        (node, place): TRUE_LITERAL if node in pair.base else FALSE_LITERAL
+                        for place, pair in enumerate(quorum_pairs(quorum, self.scope))
+                        for node in self._ranges[quorum.of]
+                    }
                 if quorum.met is not None:
                     self.relations[quorum.met] = {
                         (place,): TRUE_LITERAL

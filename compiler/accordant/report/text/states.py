@@ -10,13 +10,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
-from typing import Any, TypeAlias, assert_never
+from typing import Any, TypeAlias, assert_never, cast
 
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER, lookup
 from accordant.finite.naming import Naming
 from accordant.finite.operations import rank
 from accordant.finite.ranges import Range
+from accordant.finite.relative import Pair, Pairs
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure
 from accordant.model.layout import (
@@ -106,6 +107,8 @@ class Painter:
         naming, lines = self.naming, list[str]()
         for declaration in self.model.sorts:
             sort = declaration.sort
+            if isinstance(declaration, QuorumSort) and _has_all_pairs(declaration, structure):
+                continue  # they follow from the threshold
             computed = isinstance(declaration, ListSort | MapSort)  # their ranges can be large
             names = [] if computed else [naming(sort, e) for e in structure.carriers[sort]]
             match declaration:
@@ -300,3 +303,11 @@ def added(before: Picture, after: Picture) -> list[str]:
     """Return the records that are new in `after`."""
     known = set(before.records)
     return [record for record in after.records if record not in known]
+
+
+def _has_all_pairs(declaration: QuorumSort, structure: Structure) -> bool:
+    """Whether a sort has the actual quorums of every set, and not a few abstract ones."""
+    elements = structure.carriers[declaration.sort]
+    return declaration.base is not None and (
+        isinstance(cast(object, elements), Pairs) or isinstance(elements[0], Pair)
+    )
