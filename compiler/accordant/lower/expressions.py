@@ -22,9 +22,10 @@ from accordant.lower.data import Data, is_case, lower_data
 from accordant.lower.histories import Recorded as Recorded
 from accordant.lower.histories import recorded as recorded
 from accordant.lower.links_formulas import lower_pending
+from accordant.lower.membership import without_sizes
 from accordant.lower.recall import earlier, recalled
 from accordant.lower.shapes import has_set_sort
-from accordant.lower.storage import Storage, faulty_symbol, parameter_symbol
+from accordant.lower.storage import Storage, faulty_symbol, parameter_symbol, relative_sort
 from accordant.lower.values import (
     Columns,
     MapValue,
@@ -37,6 +38,7 @@ from accordant.lower.values import (
     flatten,
 )
 from accordant.model import operations
+from accordant.model.membership import has_base
 from accordant.model.sorts import MapSort, OrderedSort, QuorumSort, RoleSort
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import Effect
@@ -228,11 +230,16 @@ class Scope(Context):
                     case "iff":
                         return equivalence(a, b)
             case checked.Compare():
-                return self._compare(expression)
+                compared = self._compare(expression)
+                if self.storage.has_relative_quorums:
+                    return without_sizes(self.storage, compared, self.names)
+                return compared
             case checked.Member(element=element, set=container):
                 return self.contains(container, self.columns(element))
-            case checked.Includes(set=container, quorum=quorum):
-                return self._includes(container, quorum)
+            case checked.Includes():
+                return self._includes(expression)
+            case checked.QuorumOf(quorum=quorum, base=base):
+                return self._has_base(self.term(quorum), base)
             case checked.InState():
                 return self._in_state(expression)
             case checked.InPhase():
@@ -434,14 +441,22 @@ class Scope(Context):
         }
         return conjunction(Apply(relations[v.sort], (v,)) for v in variables if v.sort in relations)
 
-    def _includes(self, container: checked.Expression, quorum: types.QuorumType) -> Term:
-        member = self.storage.declared(QuorumSort, quorum.name).member
-        value = self.value(container)
+    def _has_base(self, quorum: Term, container: checked.Expression) -> Term:
+        base = self.storage.declared(QuorumSort, quorum.sort.name).base
+        assert base is not None
+        node = self.names.fresh("m", base.arguments[0])
+        return has_base(base, quorum, node, self.contains(container, (node,)))
+
+    def _includes(self, test: checked.Includes) -> Term:
+        sort = Sort(test.quorum.name) if test.base is None else relative_sort(test.quorum)
+        member = self.storage.declared(QuorumSort, sort.name).member
+        value = self.value(test.set)
         assert isinstance(value, SetValue)
-        chosen = self.names.fresh("q", Sort(quorum.name))
+        chosen = self.names.fresh("q", sort)
+        valid = self._met((chosen,)) if test.base is None else self._has_base(chosen, test.base)
         node = self.names.fresh("m", member.arguments[0])
         inside = implication(Apply(member, (node, chosen)), value.contains((node,)))
-        return exists((chosen,), conjunction((self._met((chosen,)), forall((node,), inside))))
+        return exists((chosen,), conjunction((valid, forall((node,), inside))))
 
     def _set_of(self, expression: checked.SetOf) -> SetValue:
         self.visit(expression.ranges, expression.condition, expression.element)

@@ -36,15 +36,22 @@ from accordant.lower.handlers import HandlerScope
 from accordant.lower.limits import limit_size, too_large
 from accordant.lower.links import with_links
 from accordant.lower.marks import with_marks
+from accordant.lower.membership import without_unused_sorts
 from accordant.lower.objects import with_objects
 from accordant.lower.obligations import raising_actions
 from accordant.lower.parameters import parameter_axioms
 from accordant.lower.scenarios import lower_scenario
 from accordant.lower.sharing import NeedsSharing
 from accordant.lower.skips import skip_actions
-from accordant.lower.storage import Storage, build_storage
+from accordant.lower.storage import Storage, build_storage, relative_quorums
 from accordant.lower.temporal import with_histories
-from accordant.lower.thresholds import lower_condition, lower_fact, lower_faults, lower_quorum
+from accordant.lower.thresholds import (
+    lower_condition,
+    lower_fact,
+    lower_faults,
+    lower_quorum,
+    lower_relative_quorum,
+)
 from accordant.lower.updates import define
 from accordant.lower.values import (
     Names,
@@ -121,7 +128,10 @@ def lower(protocol: checked.Protocol) -> Model:
             for p in protocol.properties
             if p.kind in ("safety", "invariant")
         ),
-        quorums=tuple(lower_quorum(storage, quorum) for quorum in protocol.quorums),
+        quorums=(
+            *(lower_quorum(storage, quorum) for quorum in protocol.quorums),
+            *(lower_relative_quorum(storage, quorum) for quorum in relative_quorums(protocol)),
+        ),
         assumptions=tuple(
             system.Assumption(
                 p.name,
@@ -157,7 +167,8 @@ def lower(protocol: checked.Protocol) -> Model:
     model = eliminated(storage.shapes, model)
     symbols = tuple(dict.fromkeys((*storage.symbols, *model.symbols)))
     model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=symbols)
-    return replace(model, axioms=(*model.axioms, *padding_axioms(model)))
+    model = replace(model, axioms=(*model.axioms, *padding_axioms(model)))
+    return without_unused_sorts(model) if storage.has_relative_quorums else model
 
 
 def _closed(storage: Storage, body: checked.Expression) -> Term:

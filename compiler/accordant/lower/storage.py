@@ -194,6 +194,11 @@ class Storage:
                         return variable
         raise KeyError((role, name))
 
+    @property
+    def has_relative_quorums(self) -> bool:
+        """Whether the protocol has quorums of a set."""
+        return any(isinstance(d, QuorumSort) and d.base is not None for d in self.sorts)
+
     def has_phase(self, role: str) -> bool:
         """Whether nodes of the role have a phase."""
         layout = next(layout for layout in self.roles if layout.name == role)
@@ -236,7 +241,7 @@ def build_storage(protocol: checked.Protocol, recorded: frozenset[tuple[str, str
         for output in protocol.outputs
     )
     roles = tuple(_role_layout(role, shapes) for role in protocol.roles)
-    ghosts = tuple(_variable_layout(variable, (), shapes) for variable in protocol.ghosts)
+    ghosts = tuple(_variable_layout(v, (), shapes) for v in (*protocol.constants, *protocol.ghosts))
     return Storage(
         sorts=tuple(shapes.sorts.values()),
         roles=roles,
@@ -288,6 +293,14 @@ def _sorts(protocol: checked.Protocol) -> Iterator[DeclaredSort]:
         if not isinstance(quorum.type.of, types.RoleType):
             met = Symbol(f"quorum {sort}", (sort,), BOOL, False, kind="met")
         yield QuorumSort(sort, member=member, span=quorum.span, met=met)
+    for quorum in relative_quorums(protocol):
+        sort = relative_sort(quorum.type)
+        columns = (Sort(str(quorum.type.of)), sort)
+        member = Symbol(f"{sort}.member", columns, BOOL, False, kind="member")
+        base = Symbol(
+            f"{quorum.type.name}.base", columns, BOOL, False, kind="base", declared=quorum.type.name
+        )
+        yield QuorumSort(sort, member=member, span=quorum.span, base=base)
     for enum in protocol.enums:
         # Code sorts by `repr`, in which a colon follows the member's name in upper case.
         order = tuple(sorted(enum.members, key=lambda member: f"{snake_case(member).upper()}:"))
@@ -305,6 +318,23 @@ def _sorts(protocol: checked.Protocol) -> Iterator[DeclaredSort]:
         yield SetSort(set_sort(type_), set_member(type_), flat_shape(type_.element))
     if protocol.integers:
         yield IntegerSort(INT, tuple(map(parameter_symbol, _integer_parameters(protocol))))
+
+
+def relative_sort(quorum: types.QuorumType) -> Sort:
+    """Return the sort of the pairs of a set and a quorum of that set."""
+    return Sort(str(replace(quorum, relative=True)))
+
+
+def relative_quorums(protocol: checked.Protocol) -> list[checked.Quorum]:
+    """Return the quorums that are used with `of`."""
+    used = set[str]()
+    for node in checked.walk(protocol):
+        if isinstance(node, checked.Includes) and node.base is not None:
+            used.add(node.quorum.name)
+        elif isinstance(node, checked.QuorumOf):
+            assert isinstance(node.quorum.type, types.QuorumType)
+            used.add(node.quorum.type.name)
+    return [quorum for quorum in protocol.quorums if quorum.type.name in used]
 
 
 def parameter_symbol(name: str) -> Symbol:
@@ -363,7 +393,8 @@ def _variable_layout(
 ) -> VariableLayout:
     role, name = "" if variable.role is None else variable.role.name, variable.name
     mutable = variable.kind != "const"
-    stored = store(f"{role or 'ghost'}.{name}", variable.type, prefix, mutable, name, role, shapes)
+    prefixed = f"{role or ('ghost' if mutable else 'const')}.{name}"
+    stored = store(prefixed, variable.type, prefix, mutable, name, role, shapes)
     return VariableLayout(variable.name, variable.kind, stored, variable.span)
 
 

@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Literal, assert_never
 
+from msgspec.structs import replace
+
 from accordant.check import checked, types
 from accordant.lower.expressions import Scope
-from accordant.lower.storage import Storage, faulty_symbol
+from accordant.lower.membership import without_sets
+from accordant.lower.storage import Storage, faulty_symbol, relative_sort
 from accordant.lower.values import (
     Names,
 )
@@ -36,6 +39,13 @@ def lower_quorum(storage: Storage, quorum: checked.Quorum) -> system.QuorumLayou
     )
 
 
+def lower_relative_quorum(storage: Storage, quorum: checked.Quorum) -> system.QuorumLayout:
+    """Return the layout of the quorums of a set, for a declaration that is used with `of`."""
+    pairs = storage.declared(QuorumSort, relative_sort(quorum.type).name)
+    plain = lower_quorum(storage, quorum)
+    return replace(plain, sort=pairs.sort, member=pairs.member, base=pairs.base)
+
+
 def lower_faults(byzantine: checked.Byzantine) -> system.FaultyLayout:
     """Return the faults of a role; that no node is faulty is possible whatever the limit."""
     size = system.Quantity("size", "size")
@@ -52,7 +62,7 @@ def lower_fact(storage: Storage, fact: checked.Property) -> system.Fact:
     if isinstance(fact.body, checked.Survives):
         crashes = _linear(fact.body.crashes)
         return system.Fact(fact.name, None, Sort(fact.body.quorum.name), crashes, fact.span)
-    formula = Scope(storage, Names()).formula(fact.body)
+    formula = without_sets(storage, Scope(storage, Names()).formula(fact.body))
     dropped = tuple(_dropped_quorums(fact.body, formula))
     return system.Fact(fact.name, formula, vacuous_without=dropped, span=fact.span)
 
@@ -61,14 +71,14 @@ def _dropped_quorums(body: checked.Expression, formula: Term) -> Iterator[Sort]:
     """Yield the quorums of nodes that a fact quantifies over and its formula does not."""
     kept = {variable.sort for variable in bound_variables(formula)}
     bound = {
-        Sort(binding.type.name): None
+        Sort(str(binding.type)): Sort(binding.type.name)
         for node in checked.walk(body)
         if isinstance(node, checked.Quantified)
         for binding in node.bindings
         if isinstance(binding.type, types.QuorumType)
         and isinstance(binding.type.of, types.RoleType)
     }
-    yield from (sort for sort in bound if sort not in kept)
+    yield from dict.fromkeys(plain for sort, plain in bound.items() if sort not in kept)
 
 
 def lower_condition(expression: checked.Expression) -> system.Condition:
