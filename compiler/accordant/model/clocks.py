@@ -1,14 +1,15 @@
-"""Clocks with bounded drift. `lower.clocks` explains the encoding and why it is sound."""
+"""Timers, and clocks with bounded drift. `lower.clocks` explains why the encoding is sound."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import Struct
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
+from accordant.model.layout import Flat
 from accordant.model.term import (
     ZERO,
     Apply,
@@ -22,9 +23,6 @@ from accordant.model.term import (
     at_most,
     forall,
 )
-
-if TYPE_CHECKING:
-    from accordant.model.system import TimerLayout
 
 NANOSECONDS: Final = 10**6
 """Nanoseconds per millisecond."""
@@ -42,6 +40,21 @@ class Ticked(Struct, frozen=True):
 
     amount: Var
     fast: tuple[tuple[Sort, Var], ...]
+
+
+class TimerLayout(Struct, frozen=True):
+    """A timer of a role: `armed` holds of a node and the timer's fields while it runs.
+
+    Without clocks a timer can fire at any time, so this symbol is not among the model's own.
+    `crashes`: whether nodes of the role can crash, and so lose their timers. `fields` are the
+    shapes of its fields.
+    """
+
+    name: str
+    role: Sort
+    armed: Symbol
+    crashes: bool
+    fields: tuple[Flat, ...] = ()
 
 
 class ClockLayout(Placed, frozen=True):

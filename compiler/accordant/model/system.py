@@ -29,7 +29,8 @@ from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
 from accordant.model.clocks import ClockLayout as ClockLayout
 from accordant.model.clocks import Ticked as Ticked
-from accordant.model.layout import Flat, RoleLayout, SignatureLayout
+from accordant.model.clocks import TimerLayout as TimerLayout
+from accordant.model.layout import RoleLayout, SignatureLayout
 from accordant.model.links import LinkLayout as LinkLayout
 from accordant.model.objects import Stage
 from accordant.model.scenarios import GivenField as GivenField
@@ -415,21 +416,6 @@ class Eventuality(Placed, frozen=True):
     without: tuple[str, ...] = ()
     names: tuple[tuple[str, int], ...] = ()
     span: Span | None = None
-
-
-class TimerLayout(Struct, frozen=True):
-    """A timer of a role: `armed` holds of a node and the timer's fields while it runs.
-
-    The model itself lets timers run out at any time, so this symbol is none of its own.
-    `crashes`: whether nodes of the role can crash, and so lose their timers. `fields` are the
-    shapes of its fields.
-    """
-
-    name: str
-    role: Sort
-    armed: Symbol
-    crashes: bool
-    fields: tuple[Flat, ...] = ()
 
 
 class Linearizability(Placed, frozen=True):
