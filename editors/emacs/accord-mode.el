@@ -22,7 +22,7 @@
               (regexp-opt '("protocol" "opaque" "ordered" "counter" "enum" "record" "message" "request"
                             "output" "ask" "parameter" "quorum" "fact" "definition" "ghost" "safety"
                             "invariant" "possible" "eventually" "role" "scenario" "state" "timer"
-                            "assume" "function" "procedure" "import" "union")
+                            "assume" "function" "procedure" "import" "union" "object" "linearizable")
                           'symbols)
               "\\s-+\\(\\sw\\(?:\\sw\\|\\s_\\)*\\)")
      (1 font-lock-keyword-face) (2 font-lock-function-name-face))
@@ -30,10 +30,12 @@
                     "broadcast" "become" "output" "pick" "arm" "disarm" "require" "assert" "assume" "ask" "unreachable"
                     "durable" "const" "ghost" "forall" "exists" "and" "or" "not" "implies" "iff" "in" "is"
                     "includes" "sent" "requested" "some" "with" "expect" "request" "timeout" "leads" "idle" "volatile"
-                    "match" "case" "pass")
+                    "match" "case" "pass" "linearize" "fifo" "reliable" "unreliable")
                   'symbols)
      . font-lock-keyword-face)
-    (,(regexp-opt '("true" "false" "none" "zero" "self") 'symbols) . font-lock-constant-face)
+    ("^\\(?:network\\|clocks +drift\\)\\_>\\|\\_<at most once\\_>" . font-lock-keyword-face)
+    ("\\_<\\(pending\\|invoked\\|linearized\\) +[A-Z]" 1 font-lock-keyword-face)
+    (,(regexp-opt '("true" "false" "none" "zero" "self" "now") 'symbols) . font-lock-constant-face)
     ("\\_<[A-Z]\\(?:\\sw\\|\\s_\\)*" . font-lock-type-face)))
 
 ;;;###autoload

@@ -162,6 +162,8 @@ def variable_of(
         help_ = suggest(node.field.text, own) or clocks.advice(
             place, node.field.text, f"{node.subject.span.text}."
         )
+        if node.field.text in place.symbols.timers.get(role.name, {}):
+            help_ = f"it is a timer: with clocks, a formula can read `deadline({node.span.text})`"
         if help_ is None and own:
             help_ = f"{role} has {listing(own)}"
         return place.error(

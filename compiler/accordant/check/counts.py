@@ -32,5 +32,8 @@ def size(
         argument.span,
         "a map has an entry for every key: keep the keys that are in use in a set"
         if isinstance(set_.type, MapType)
+        else "a history has no multiplicity: write `size(pending M(…))` for the copies in flight, "
+        "or `size({x: T where sent M(x)})` for distinct values"
+        if isinstance(set_, checked.Sent)
         else None,
     )

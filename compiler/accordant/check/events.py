@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from accordant.check import checked, keywords, walk
 from accordant.check.failure import ERROR, agree, broken
-from accordant.check.mentions import mentions
+from accordant.check.mentions import mentions, nodes
 from accordant.check.mode import Mode
 from accordant.check.operators import failure_of_type
 from accordant.check.suggestions import listing
@@ -215,6 +215,18 @@ def copies(place: Surroundings, node: tree.SentExpression, *, binds: bool = True
     return tuple(bindings), copy, conditions
 
 
+def _refuse_nested(place: Surroundings, argument: tree.Expression) -> None:
+    """Report new names inside an argument, as in `for pending M(Put(k, v))`."""
+    if any(isinstance(part, tree.AnyBinder | tree.IsExpression) for part in nodes(argument)):
+        return
+    names = (part.name.text for part in nodes(argument) if isinstance(part, tree.NameExpression))
+    if new := [name for name in names if name != "_" and not place.is_known(name)]:
+        help_ = f"bind the field to a name `x`, and add `where x is {argument.span.text}`"
+        message = "`for pending` binds only whole fields"
+        place.error(Code.PATTERN_NOT_ALLOWED, message, argument.span, help_)
+        place.scope.forgiven.update(new)
+
+
 def _bind_new(
     place: Surroundings, node: tree.SentExpression, message: checked.Message
 ) -> dict[int, Span]:
@@ -226,6 +238,8 @@ def _bind_new(
     found: dict[int, Span] = {}
 
     def bind(written: tree.Expression | None, types: list[Type]) -> None:
+        if isinstance(written, tree.CallExpression | tree.SomeExpression | tree.TupleExpression):
+            _refuse_nested(place, written)
         if not isinstance(written, tree.NameExpression):
             return
         name = written.name

@@ -176,7 +176,7 @@ class Expressions(Surroundings):
         match node:
             case tree.BinaryExpression(operator="and", left=left, right=right):
                 first = self.condition(left)
-                second = self.condition(right)
+                second = operators.joint(self, first, node) or self.condition(right)
                 return checked.Logical("and", first, second, node.span)
             case tree.IsExpression(subject=subject, pattern=tree.SomePattern() as pattern):
                 return all_of(self.unwrapped(operators.option(self, subject), pattern, node.span))
@@ -199,7 +199,9 @@ class Expressions(Surroundings):
         """Return a condition; names in its patterns become aliases in the present scope."""
         match node:
             case tree.BinaryExpression(operator="and", left=left, right=right):
-                return checked.Logical("and", self.matching(left), self.matching(right), node.span)
+                first = self.matching(left)
+                second = operators.joint(self, first, node) or self.matching(right)
+                return checked.Logical("and", first, second, node.span)
             case tree.IsExpression():
                 return operators.test(self, node)
             case _:
@@ -371,6 +373,11 @@ class Expressions(Surroundings):
                 help_,
                 (Label(variable.name.span, "declared here"),),
             )
+        for object_ in self.symbols.declarations.objects():
+            if name in self.symbols.variables.get(object_.name.text, {}):
+                message = f"`{name}` is a variable of the object {object_.name.text}"
+                help_ = f"a formula can read it as `{object_.name.text}.{name}`"
+                return self.error(Code.FOREIGN_VARIABLE, message, node.span, help_)
         if name in NOTHING:
             return self.error(
                 Code.UNKNOWN_NAME,
@@ -387,6 +394,8 @@ class Expressions(Surroundings):
         declared = self.symbols.declarations.names.items()
         known += [n for n, d in declared if kind_of(d) in _VALUES]
         known += [r.name.text for r in self.symbols.declarations.roles() if r.single]
+        if self.mode is Mode.FORMULA:
+            known += [object_.name.text for object_ in self.symbols.declarations.objects()]
         self.symbols.declarations.uses.unknown(node.name, [*known, *self._functions()])
         advice = suggest(name, known) or help_ or clocks.advice(self, name) or links.advice(name)
         if advice is None and self.mode is Mode.FORMULA and len(name) == 1:

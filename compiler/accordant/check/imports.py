@@ -11,7 +11,7 @@ import os
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeAlias
+from typing import TypeAlias, TypeGuard
 
 from msgspec.structs import replace
 
@@ -30,6 +30,7 @@ _Importable: TypeAlias = (
     | tree.UnionDeclaration
     | tree.FunctionDeclaration
     | tree.DefinitionDeclaration
+    | tree.VariableDeclaration  # a shared constant
 )
 _BUILT_IN = frozenset((*FUNCTIONS, *AGGREGATES, "int"))
 
@@ -56,7 +57,7 @@ def resolve(
     declarations = (*used, *protocol.declarations)
     built_in = {name: d for d in used for name in mentions(d) if name in loader.built_in[id(d)]}
     for other in declarations:
-        if isinstance(other, _Importable) and (user := built_in.get(other.name.text)):
+        if _is_importable(other) and (user := built_in.get(other.name.text)):
             diagnostics.error(
                 Code.DUPLICATE_NAME,
                 f"`{other.name.text}` would replace the built-in that the imported "
@@ -71,6 +72,12 @@ def imported(source: Source) -> tuple[Source, ...]:
     """Return the files that a spec imports, directly or not, as far as they can be read."""
     protocol = parse(source, Diagnostics()) if "import" in source.text else None
     return () if protocol is None else tuple(resolve(protocol, source, Diagnostics()).files)
+
+
+def _is_importable(declaration: tree.Declaration) -> TypeGuard[_Importable]:
+    if isinstance(declaration, tree.VariableDeclaration):
+        return declaration.kind == "const"
+    return isinstance(declaration, _Importable)
 
 
 def _names(declaration: _Importable) -> list[str]:
@@ -153,7 +160,7 @@ class _Loader:
         self._diagnostics.items += syntax.items
         if protocol is None or syntax.has_errors:
             return None
-        own = [d for d in protocol.declarations if isinstance(d, _Importable)]
+        own = [d for d in protocol.declarations if _is_importable(d)]
         visible = [*self.offered(protocol, source), *own]
         built_in = _BUILT_IN.difference(*map(_names, visible))
         self.built_in.update({id(declaration): built_in for declaration in own})

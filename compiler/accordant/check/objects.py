@@ -72,9 +72,9 @@ def _misplaced(declaration: tree.RoleDeclaration) -> Iterator[tuple[str, Span, s
             yield f"a `{variable.kind}` variable", variable.name.span, help_
     for timer in declaration.timers:
         yield "timers", timer.name.span, _SEQUENTIAL
-    states = [state.name.span for state in declaration.states] or [declaration.durable_state]
-    if states[0] is not None:
-        yield "states", states[0], "keep the state in a variable of an enum type"
+    first = declaration.states[0].name.span if declaration.states else declaration.durable_state
+    if first is not None:
+        yield "states", first, "keep the state in a variable of an enum type"
 
 
 def _forbidden(code: object) -> Iterator[tuple[str, Span, str]]:
@@ -137,9 +137,9 @@ def claims(symbols: Symbols) -> list[checked.Linearizable]:
     for declaration in symbols.declarations.properties.values():
         if declaration.kind != "linearizable" or (claim := _claim(symbols, declaration)) is None:
             continue
-        events = {*claim.requests, *claim.outputs}
         for other in found:
-            common = [e.name for e in (*other.requests, *other.outputs) if e in events]
+            common = [request.name for request in other.requests if request in claim.requests]
+            common += [output.name for output in other.outputs if output in claim.outputs]
             if other.object == claim.object or common:
                 name = claim.object if other.object == claim.object else common[0]
                 symbols.diagnostics.error(

@@ -45,7 +45,8 @@ def operation(
             return integers.negated(place.check(operand, INT), node)
         case tree.BinaryExpression(operator="and" | "implies" as operator):
             with place.scope.nested():
-                left, right = place.matching(node.left), place.check(node.right, BOOL)
+                left = place.matching(node.left)
+                right = joint(place, left, node) or place.check(node.right, BOOL)
             return checked.Logical(operator, left, right, node.span)
         case tree.BinaryExpression(operator="or" | "iff" as operator):
             return checked.Logical(
@@ -70,6 +71,19 @@ def operation(
             return integers.product(place, node)
 
 
+def joint(
+    place: Surroundings, left: checked.Expression, node: tree.BinaryExpression
+) -> checked.Expression | None:
+    """Report `votes includes Q of old and new`."""
+    if not isinstance(left, checked.Includes) or left.base is None:
+        return None
+    if place.glance(node.right).type != left.base.type:
+        return None
+    second = f"{left.set.span.text} includes {left.quorum} of {node.right.span.text}"
+    message = "a joint quorum has one `includes` for each set"
+    return place.error(Code.TYPE_MISMATCH, message, node.right.span, f"write `… and {second}`")
+
+
 def _comparison(place: Surroundings, node: tree.BinaryExpression) -> checked.Expression:
     for state, other in ((node.right, node.left), (node.left, node.right)):
         if place.is_state(state):
@@ -84,6 +98,9 @@ def _comparison(place: Surroundings, node: tree.BinaryExpression) -> checked.Exp
         help_ = None
         if OptionType(left.type) == right.type or OptionType(right.type) == left.type:
             help_ = "compare with `some …`"
+            if operator not in ("=", "!="):
+                optional = left if isinstance(left.type, OptionType) else right
+                help_ = f"match it first: `{optional.span.text} is some x and …`"
         elif isinstance(right.type, SetType | ListType) and agree(right.type.element, left.type):
             help_ = "write `in` for membership"
         return place.error(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from accordant.check import access, checked
+from accordant.check import access, checked, clocks
 from accordant.check.expressions import Expressions
 from accordant.check.failure import ERROR, broken
 from accordant.check.suggestions import suggest
@@ -93,6 +93,8 @@ def _variable(code: Expressions, name: tree.Name) -> Place | None:
             or (
                 "a node changes its state with `become`"
                 if name.text == "state"
+                else "a node can't set its clock: keep an offset or a deadline in a variable"
+                if name.text == "now" and clocks.are_declared(code)
                 else f"to name a value within this handler, write `let {name.text} = …`"
             ),
         )
@@ -102,7 +104,9 @@ def _variable(code: Expressions, name: tree.Name) -> Place | None:
             Code.ASSIGN_TO_CONSTANT,
             f"`{name.text}` is constant",
             name.span,
-            "declare it without `const` to assign it",
+            "declare it without `const` to assign it"
+            if variable.role is not None
+            else f"copy it into a variable: `durable mine: {variable.type} = {name.text}`",
             (Label(variable.span, "declared here"),),
         )
         return None

@@ -143,6 +143,17 @@ class Types:
                     (Label(declaration.name.span, "declared here"),),
                 )
                 return None
+            case None | tree.VariableDeclaration() if (
+                declaration is not None or self.declarations.role_variable(name.text)
+            ):
+                self.diagnostics.error(
+                    Code.UNKNOWN_ROLE,
+                    f"a quorum is declared for a role, and `{name.text}` is a value",
+                    name.span,
+                    f"name the role here, and the set at each use: `votes includes QUORUM of "
+                    f"{name.text}`",
+                )
+                return None
             case _:
                 things = (tree.OpaqueDeclaration, tree.EnumDeclaration)
                 names = self.declarations.names.items()

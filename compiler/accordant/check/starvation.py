@@ -46,7 +46,11 @@ def _backlog(role: checked.Role, timer: checked.Timer) -> set[str]:
             continue
         body = list(all_statements(handler.body))
         periodic = any(isinstance(s, checked.Arm) and s.timer == timer for s in body)
-        if not periodic or not _sends(body) or any(isinstance(s, checked.Become) for s in body):
+        if (
+            not periodic
+            or not _may_be_lost(body)
+            or any(isinstance(s, checked.Become) for s in body)
+        ):
             continue
         deciding = [] if handler.guard is None else [handler.guard]
         for statement in body:
@@ -123,6 +127,12 @@ def _repeats(
 
 def _sends(statements: Iterable[checked.Statement]) -> bool:
     return any(isinstance(s, checked.Send | checked.Broadcast) for s in statements)
+
+
+def _may_be_lost(statements: Iterable[checked.Statement]) -> bool:
+    """Whether a message is sent on links that are not reliable; others need no resending."""
+    sends = (s for s in statements if isinstance(s, checked.Send | checked.Broadcast))
+    return any(not send.message.reliable for send in sends)
 
 
 def _variables(expressions: Iterable[checked.Expression]) -> set[str]:

@@ -48,6 +48,7 @@ _KINDS: Final = {
     Kind.CONSTANT: types.CompletionItemKind.Constant,
     Kind.PROPERTY: types.CompletionItemKind.Property,
     Kind.ROLE: types.CompletionItemKind.Class,
+    Kind.OBJECT: types.CompletionItemKind.Class,
     Kind.VARIABLE: types.CompletionItemKind.Variable,
     Kind.GHOST: types.CompletionItemKind.Variable,
     Kind.TIMER: types.CompletionItemKind.Event,

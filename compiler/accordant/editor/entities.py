@@ -45,6 +45,7 @@ class Kind(StrEnum):
     CONSTANT = "constant"
     PROPERTY = "property"
     ROLE = "role"
+    OBJECT = "object"
     VARIABLE = "variable"
     GHOST = "ghost variable"
     TIMER = "timer"
@@ -143,9 +144,9 @@ def _of(declaration: tree.Declaration) -> Iterator[Entity]:
                 yield from _parts(case.fields, case.name.text)
         case tree.SignatureDeclaration(kind=kind, name=name, fields=fields, result=result):
             answer = "" if result is None else f": {result.span.text}"
-            yield _entity(
-                declaration, _SIGNATURES[kind], f"{kind} {name.text}{_fields(fields)}{answer}"
-            )
+            links = ",".join(f" {word.text}" for word in declaration.links)
+            text = f"{kind} {name.text}{_fields(fields)}{answer}{links}"
+            yield _entity(declaration, _SIGNATURES[kind], text)
             yield from _parts(fields, name.text)
         case tree.ParameterDeclaration(name=name, assumption=assumption):
             bound = "" if assumption is None else f": {assumption.span.text}"
@@ -162,8 +163,12 @@ def _of(declaration: tree.Declaration) -> Iterator[Entity]:
         case tree.FunctionDeclaration():
             yield _routine(declaration, None)
         case tree.PropertyDeclaration(kind=kind, name=name, body=body):
-            text = _with_body(f"{kind} {name.text}:", body)
-            yield _entity(declaration, Kind.PROPERTY, text)
+            by = "" if declaration.by is None else f" by {declaration.by.text}"
+            yield _entity(declaration, Kind.PROPERTY, _with_body(f"{kind} {name.text}:", body) + by)
+        case tree.VariableDeclaration(kind="const", name=name, parameters=parameters):
+            text = f"const {name.text}{_fields(parameters)}: {declaration.type.span.text}"
+            yield _entity(declaration, Kind.CONSTANT, text)
+            yield from _parts(parameters, name.text)
         case tree.VariableDeclaration():
             yield _variable(declaration, None)
         case tree.RoleDeclaration():
@@ -185,7 +190,10 @@ def _role(role: tree.RoleDeclaration) -> Iterator[Entity]:
         )
         if said
     ]
-    yield _entity(role, Kind.ROLE, f"role {name}{''.join(clauses)}")
+    if role.sequential:
+        yield _entity(role, Kind.OBJECT, f"object {name}")
+    else:
+        yield _entity(role, Kind.ROLE, f"role {name}{''.join(clauses)}")
     for variable in role.variables:
         yield _variable(variable, name)
     for timer in role.timers:

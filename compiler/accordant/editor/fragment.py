@@ -9,6 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+_HEADER = re.compile(r"(\s*role|\s*state|object)\b")
+
 
 def fragment(lines: Sequence[str], number: int, column: int) -> list[str]:
     """Return as many lines, of which those stay that belong to line `number` (from 1).
@@ -22,11 +24,11 @@ def fragment(lines: Sequence[str], number: int, column: int) -> list[str]:
     kept = {index for index, line in enumerate(lines[:at]) if line.startswith("protocol")}
     kept = {min(kept)} if kept else set()
     path = [*above, at]
-    while len(path) > 1 and re.match(r"\s*(role|state)\b", lines[path[0]]):
+    while len(path) > 1 and _HEADER.match(lines[path[0]]):
         kept.add(path.pop(0))
     start = path[0]
     kept |= {at, start}
-    if start != at or not re.match(r"\s*(role|state)\b", lines[at]):
+    if start != at or not _HEADER.match(lines[at]):
         outer = indent if start == at else _indent(lines[start]) or 0
         for index in range(start + 1, len(lines)):
             further = _indent(lines[index])

@@ -35,6 +35,7 @@ _KINDS: Final = {
     Kind.CONSTANT: _Type.Variable,
     Kind.PROPERTY: _Type.Function,
     Kind.ROLE: _Type.Class,
+    Kind.OBJECT: _Type.Class,
     Kind.VARIABLE: _Type.Property,
     Kind.GHOST: _Type.Property,
     Kind.TIMER: _Type.Event,

@@ -56,10 +56,12 @@ def _kind(
             return types.SymbolKind.Constant if kind == "const" else types.SymbolKind.Function, kind
         case tree.PropertyDeclaration(kind=kind):
             return _PROPERTY, kind
+        case tree.VariableDeclaration(kind="const"):
+            return types.SymbolKind.Constant, "const"
         case tree.VariableDeclaration(kind=kind):
             return types.SymbolKind.Variable, kind
         case tree.RoleDeclaration():
-            return types.SymbolKind.Class, "role"
+            return types.SymbolKind.Class, "object" if declaration.sequential else "role"
         case tree.ScenarioDeclaration():
             return types.SymbolKind.Function, "scenario"
         case _:

@@ -43,6 +43,66 @@ _TEMPORAL = {
 }
 
 
+DRIFT = "write `clocks drift 1 percent`, `clocks drift 200 ppm` or `clocks drift 0`"
+
+_LINKS = {
+    **dict.fromkeys(("tcp", "perfect"), "write `fifo, reliable`"),
+    **dict.fromkeys(
+        ("udp", "lossy", "unordered", "async", "asynchronous", "default", "any"),
+        "write `unreliable` for the default links, which lose, reorder and duplicate messages",
+    ),
+    **dict.fromkeys(("exactly", "exactly_once", "once"), "write `at most once, reliable`"),
+    **dict.fromkeys(("least", "at_least_once", "lossless"), "write `reliable`"),
+    **dict.fromkeys(("ordered", "in", "in_order", "fifo"), "write `fifo`"),
+    **dict.fromkeys(("at_most_once", "no", "unique"), "write `at most once`"),
+    **dict.fromkeys(
+        ("sync", "synchronous", "bounded", "delay"),
+        "delays have no bound; state what a timeout relies on with `assume` in its handler",
+    ),
+}
+
+
+def _for_systems(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | None:
+    """Return advice about links, clocks, quorums of a set and objects."""
+    first, last, word = line[0], line[-1], str(token).lower()
+    types = [t.type for t in line]
+    if first.type in {"NETWORK", "MESSAGE"} and {"FIFO", "MOST", "ONCE"}.intersection(kinds):
+        known = "the links can be `fifo` or `at most once`, and `reliable`"
+        if first.type == "NETWORK":
+            return _LINKS.get(word) or f"{known}: write `network fifo, reliable`"
+        return _LINKS.get(word) or (known if "LPAR" not in kinds else None)
+    if first.type == "CLOCKS":
+        return f"write `{last} percent`" if token.type == "REMAINDER" else DRIFT
+    if first.type == "LINEARIZABLE":
+        return "write `linearizable NAME: Object`, or `linearizable NAME: Object by FIELD`"
+    if first.type == "OBJECT":
+        return "write `object NAME:`, with its variables and request handlers indented below"
+    if token.type == "AT" and "PENDING" in types and "TO" in kinds:
+        return "a message is pending on a link: write `to n` for its receiver"
+    if last == "pending" and "PENDING" not in types and {"FORALL", "EXISTS"}.intersection(types):
+        return "write `all(e for pending M(x))`, or `forall x: T: pending M(x) implies e`"
+    begins = token.type == "IN" and "PENDING" in kinds
+    if begins or (token.type == "NAME" and last.lower() in IN_FLIGHT_WORDS - {"pending"}):
+        return IN_FLIGHT if not begins or first.type in {"SAFETY", "INVARIANT"} else None
+    if token.type == "NAME" and last in ("received", "delivered"):
+        return "a delivered message is `sent M(…) and not pending M(…)`, if it is sent only once"
+    if "OF" in kinds and first.type not in {"QUORUM", "BYZANTINE"} and last[0].isupper():
+        relative = word in ("in", "over", "within", "among", "from")
+        if relative or token.type in {"LPAR", "LSQB"}:
+            return f"for a quorum of a set `s`, write `{last} of s`"
+    if last.type == "INT" and word in DURATIONS and "AFTER" not in types:
+        return f"times are in milliseconds: write `{int(last) * DURATIONS[word]}`"
+    return None
+
+
+DURATIONS = {
+    **dict.fromkeys(("ms", "millisecond", "milliseconds"), 1),
+    **dict.fromkeys(("s", "sec", "second", "seconds"), 1000),
+    **dict.fromkeys(("minute", "minutes"), 60_000),
+}
+"""Units of time, in milliseconds."""
+
+
 _WITH_FIELDS = frozenset(
     {"RECORD", "UNION", "MESSAGE", "REQUEST", "OUTPUT", "ASK", "TIMER"}
     | {"FUNCTION", "PROCEDURE", "DEFINITION"}
@@ -73,6 +133,8 @@ def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | N
     """Return what to write instead, where `token` can't follow the `line` but some `kinds` can."""
     if not line:
         return None
+    if (found := _for_systems(token, line, kinds)) is not None:
+        return found
     first, last = line[0], line[-1]
     type_begins = len(line) > 1 and line[-2].type in {"COLON", "OPTION", "SET", "LIST", "MAP", "TO"}
     if type_begins and last.type == "NAME" and str(last).lower() in _TYPES:
@@ -114,8 +176,12 @@ def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | N
         return IMPORTS
     if first.type == "PROCEDURE" and last.type != "COLON":
         return "write `procedure NAME(x: T):`; only a `function` has a result"
+    if first.type == "CONST" and token.type == "EQUAL" and last.type != "COLON" and "DOC" in kinds:
+        return "a constant function has no body: remove it, or write `function` for `const`"
+    if first.type == "CONST" and last.type == "RPAR" and list(kinds) == ["COLON"]:
+        return f"add the type of the result: `const {line[1]}(…): T`"
     if first.type == "CONST" and "EQUAL" in kinds and first.column == 1:
-        return "write `const NAME = …`; a constant that differs between nodes belongs in a role"
+        return "write `const NAME = …`, or `const NAME: T` for a value that the cluster is given"
     if len(line) > 1 and line[-2].type == "CLEAR":
         return f"write `{last} := {{}}` for all entries, or `clear {last}[k] where …` for some"
     if "ELSE" in kinds and first.type not in {"IF", "ELIF", "ELSE"}:

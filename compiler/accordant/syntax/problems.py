@@ -15,7 +15,7 @@ from lark import Token
 
 from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
 from accordant.syntax.describe import word_of
-from accordant.syntax.habits import IMPORTS, for_bar
+from accordant.syntax.habits import DRIFT, DURATIONS, IMPORTS, for_bar
 from accordant.syntax.indentation import DEDENT, INDENT, NEWLINE, Problem
 from accordant.syntax.words import CONDITION_TYPES, DECLARATION_WORDS, FUNCTIONS, can_be_name
 
@@ -244,6 +244,16 @@ def _report_number(token: Token, span: Span, line: list[Token], diagnostics: Dia
         help = DELAYS
         if digits.isdigit() and factor is not None:
             help += f": write `{int(digits) * factor}`"
+    elif line and line[0].type == "CLOCKS":
+        help = DRIFT
+    elif (
+        (unit := text.lstrip("0123456789")) in DURATIONS
+        and len(text) < 19
+        and (unit != "s" or "now" in line)
+    ):
+        help = (
+            f"times are in milliseconds: write `{int(text.removesuffix(unit)) * DURATIONS[unit]}`"
+        )
     elif text.isdigit():
         help = "a number has 18 digits at most"
     elif "." in text:

@@ -184,6 +184,9 @@ def _colon(place: Place) -> Iterator[Repair]:
         return
     if place.token.type == "RSQB":  # `xs[]` lacks an index, not the colon of a slice
         return
+    attached = place.last is not None and place.last.end_pos == place.token.start_pos
+    if attached and place.token.type in {"LPAR", "LSQB"} and place.accepts("OF"):
+        return  # `q: Majority(s)` lacks an `of`
     first = place.line[0] if place.line else None
     what = f"`{first}`" if first is not None and first.type in WORD_TYPES else "this"
     colon = place.make("COLON", ":")

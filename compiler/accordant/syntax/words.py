@@ -89,10 +89,19 @@ FOREIGN_DECLARATIONS = {
         words("property theorem lemma axiom always never check"),
         "write `safety NAME: …` for an invariant, or `eventually NAME: …` for liveness",
     ),
+    **dict.fromkeys(
+        words("channel channels link links transport delivery fifo reliable tcp"),
+        "write `network fifo, reliable`, or these words after the fields of a message",
+    ),
+    **dict.fromkeys(words("time drift"), "write `clocks drift 1 percent`"),
+    **dict.fromkeys(
+        words("atomic linearizability refines implements"), "write `linearizable NAME: Object`"
+    ),
     **dict.fromkeys(words("liveness progress"), "write `eventually NAME: P leads to Q`"),
     **dict.fromkeys(
         words("var let global shared"),
-        "a variable belongs in the body of a role: nodes share only messages",
+        "a variable belongs in the body of a role: nodes share only messages, and constants "
+        "declared as `const NAME: T`",
     ),
     **dict.fromkeys(words("func fun fn def"), FUNCTIONS),
     **dict.fromkeys(words("define predicate macro"), "write `definition NAME(x: T): …`"),
