@@ -158,10 +158,10 @@ def in_flight(place: Surroundings, node: tree.SentExpression) -> checked.Message
     if message is not None and message.order == "any":
         place.error(
             Code.BAD_LINKS,
-            f"`{message.name}` may be duplicated, so it is pending for ever once it is sent",
+            f"`{message.name}` may be duplicated, so it is pending forever once it is sent",
             node.span,
-            f"declare `network at most once` or `network fifo`, or add either to `message "
-            f"{message.name}`; or write `sent` instead of `pending`",
+            "declare it `at most once` or `fifo`, after its fields or in a `network` line; or "
+            "write `sent` instead of `pending`",
             (Label(message.span, "declared here"),),
         )
         return None

@@ -168,7 +168,7 @@ def ahead(place: Surroundings, node: tree.BinaryExpression) -> checked.Expressio
                 Code.BAD_LINKS,
                 f"`{message.name}` may be reordered, so its pending copies have no order",
                 event.span,
-                f"declare `network fifo`, or add `fifo` to `message {message.name}`",
+                "declare it `fifo`, after its fields or with `network fifo`",
                 (Label(message.span, "declared here"),),
             )
         links.append({(c.sender, c.receiver) for c in message.channels if _is_on(event, c)})

@@ -19,6 +19,7 @@ from accordant.editor.text import Text
 from accordant.syntax.words import RESERVED, WORD_TYPES
 
 _WORDS: Final = {
+    "now": "the node's clock in milliseconds, constant during a step",
     "self": "the node that takes the step",
     "zero": "the least value of the type",
     "next": "the value after this one",
