@@ -1,10 +1,13 @@
 """Candidate lemmas about time, of the form: within a window, these conditions are never together.
 
-The conditions are those of the other templates, equations between the values of two nodes, and that
-another node's window could end first. Window A *ends first* if its remaining time on the slowest
-clock is at most B's on the fastest: with a drift of 1 %, `101 * (A - a.now) <= 99 * (B - b.now)`.
-No tick makes that false. Further candidates bound the length of a window, and say of a window that
-a quorum has granted what holds of each grant.
+The conditions are those of the other templates, equations between the values of two nodes, that
+another node is within a window too, and that another node's window could end first.
+
+Window A *ends first* if its remaining time on the slowest clock is at most B's on the fastest: with
+a drift of 1 %, `101 * (A - a.now) <= 99 * (B - b.now)`. No tick makes that false.
+
+Further candidates bound the length of a window, and say of a window that a quorum has granted what
+holds of each grant.
 """
 
 from __future__ import annotations
@@ -19,12 +22,14 @@ from accordant.finite.evaluate import carrier
 from accordant.finite.structure import Row, Structure, Value
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
 from accordant.inference.numeric.frames import Samples, row_rank
+from accordant.inference.numeric.linear import comparison, difference
 from accordant.inference.numeric.templates import Template
 from accordant.inference.numeric.windows import Window, has_clock, windows, within
 from accordant.model.forms import instantiate, replace
 from accordant.model.sorts import OpaqueSort
 from accordant.model.term import (
     INT,
+    ONE,
     And,
     Apply,
     Equal,
@@ -54,7 +59,7 @@ _CONDITIONS: Final = 48
 """The most conditions of one window."""
 
 _EVIDENCE: Final = 3
-"""A clause counts only if so many rows would break it, were its literals independent."""
+"""A clause counts only if so many rows would break it, were one literal independent."""
 
 
 class _Literal(NamedTuple):
@@ -142,7 +147,9 @@ class TimedMiner:
             lemma: Term | None = None
             for clause in self._frame(grant).clauses(2):
                 parts = [replace(p, moved) for literal in clause.literals for p in literal.parts]
-                if clause.always or not all(self._is_about(p, node, window, read) for p in parts):
+                if not all(self._is_about(part, node, window, read) for part in parts):
+                    continue
+                if clause.always and not has_clock(parts[-1]):
                     continue
                 free = frozenset[Var]().union(*map(free_variables, parts))
                 if free & {*grant.variables} - {*window.variables}:
@@ -190,7 +197,8 @@ class _Frame:
                 literal,
                 _Literal((negation(condition),), self._every ^ literal.rows),
             )
-        self._literals += (self._literal(*parts) for parts in dict.fromkeys(self._outlasted()))
+        timed = dict.fromkeys((*self._outlasted(), *self._overlapping()))
+        self._literals += (self._literal(*parts) for parts in timed)
 
     # --- rows and literals --------------------------------------------------------------------
 
@@ -240,11 +248,13 @@ class _Frame:
 
     def _instances(self, templates: Iterable[Template]) -> Iterator[Term]:
         for template in templates:
-            if not has_clock(template.term):
+            if symbols_of(template.term) and not has_clock(template.term):
                 choices = (
                     [v for v in self._variables if v.sort == f.sort] for f in template.formals
                 )
-                yield from (template.at(row) for row in product(*choices))
+                yield from (
+                    template.at(row) for row in product(*choices) if len({*row}) == len(row)
+                )
 
     def _conditions(self) -> Iterator[Term]:
         templates = self._miner.templates
@@ -270,23 +280,38 @@ class _Frame:
     def _outlasted(self) -> Iterator[tuple[Term, ...]]:
         """Yield, for each stored window of another node, that it may end before this one."""
         for other in self._miner.windows:
-            if any(atom.symbol.is_history for atom in other.source):
-                continue
-            columns = {argument for atom in other.source for argument in atom.arguments}
-            choices = (
-                [
-                    *(v for v in self._variables if v.sort == own.sort != INT),
-                    *[Var(f"other {own.name}", own.sort)] * (own in columns and own != other.node),
-                ]
-                for own in other.variables
-            )
-            for row in product(*choices):
+            if not any(atom.symbol.is_history for atom in other.source):
+                for node, end, *source in self._placed(other, other.source):
+                    if node != self._window.node and free_variables(node) <= {*self._variables}:
+                        yield *source, negation(self._miner.ends_first(self._window, node, end))
+
+    def _overlapping(self) -> Iterator[tuple[Term, ...]]:
+        """Yield that another node of the same role is within some window too."""
+        own, reading = self._window.node, self._miner.layout.reading
+        for other in self._miner.windows:
+            if other.relied_on and other.node.sort == own.sort:
+                correct = self._miner.templates.correct(other.variables)
+                for options in dict.fromkeys(((), other.options)):
+                    for node, end, *rest in self._placed(
+                        other, (*other.source, *correct, *options)
+                    ):
+                        if not free_variables(node) <= {*self._variables}:
+                            yield *rest, within(reading(node), end), negation(Equal(own, node))
+
+    def _placed(self, other: Window, terms: Sequence[Term]) -> Iterator[list[Term]]:
+        """Yield a window's node, end and other terms over this frame's variables and new ones."""
+        columns = {other.node, *(argument for atom in other.source for argument in atom.arguments)}
+        choices = (
+            [
+                *(v for v in self._variables if v.sort == own.sort != INT),
+                *[Var(f"other {own.name}", own.sort)] * (own in columns),
+            ]
+            for own in other.variables
+        )
+        for row in product(*choices):
+            if len({*row}) == len(row):
                 names: dict[Var, Term] = dict(zip(other.variables, row, strict=True))
-                node, end, *source = (
-                    instantiate(term, names) for term in (other.node, other.end, *other.source)
-                )
-                if node != self._window.node:
-                    yield *source, negation(self._miner.ends_first(self._window, node, end))
+                yield [instantiate(term, names) for term in (other.node, other.end, *terms)]
 
     # --- candidates ---------------------------------------------------------------------------
 
@@ -303,9 +328,11 @@ class _Frame:
         left = self._samples.function(arithmetic("-", window.end, now), self._variables)
         longest = max((cast(int, left(state, *row)) for state, row in self._rows), default=0)
         constants = {n + step for n in self._miner.templates.literals for step in (0, 1)}
+        form = difference(window.end, now)
+        constant = form.pop(ONE, 0)
         tighter: tuple[Candidate, ...] = ()
         for bound in sorted(n for n in constants if n >= longest)[:4]:
-            conclusion = at_most(window.end, arithmetic("+", now, Number(bound)))
+            conclusion = comparison(form, bound - constant, exact=False)
             tighter = (Candidate(self.given, conclusion, PLAIN, tighter),)
             yield tighter[0]
 
@@ -348,7 +375,7 @@ class _Frame:
 
     def _is_evident(self, options: Sequence[_Literal], literals: Sequence[_Literal]) -> bool:
         rows = self._where(options) & self._inside
-        return len(literals) == 1 or all(
+        return len(literals) == 1 or any(
             (rows & self._where(x for x in literals if x is not one)).bit_count()
             * (rows & one.rows).bit_count()
             >= _EVIDENCE * rows.bit_count()
@@ -363,12 +390,14 @@ class _Frame:
                 continue
             if level == GUARDED and len(clause.literals) < 3 and not self._extra:
                 continue
-            symbols = [symbols_of(conjunction(literal.parts)) for literal in clause.literals]
-            if clause.always and any(one & other for one, other in combinations(symbols, 2)):
+            every = (*clause.options, *clause.literals)
+            symbols = [symbols_of(conjunction(literal.parts)) for literal in every]
+            timeless = clause.always and not any(map(has_clock, parts))
+            if timeless and any(one & other for one, other in combinations(symbols, 2)):
                 continue  # mostly a tautology: an option has one content
             *premises, last = parts
             options = [part for option in clause.options for part in option.parts]
-            timed = [self.inside] * (not clause.always or has_clock(last))
+            timed = [] if timeless else [self.inside]
             strong = Candidate((*self.given, *options, *timed, *premises), negation(last), level)
             yield strong
             weak = (*self.given, *self._window.options, self.inside, *premises)

@@ -162,10 +162,11 @@ class _Finder:
             if mark.arguments[1] == window.end and {*conjuncts(given)} <= {*literals}:
                 continue  # it was there before
             literals += guard
-            self._add(mark.arguments, literals, window.relied_on)
+            messages = [a for a in literals if isinstance(a, Apply) and a.symbol.is_history]
+            self._add(mark.arguments, literals, window.relied_on, messages[:1])
             for member, node, condition in _quorum_conditions(literals):
                 for each in self._cases(condition, True):
-                    source = [atom for atom in each if isinstance(atom, Apply)]
+                    source = [atom for atom in each if isinstance(atom, Apply)] or messages[:1]
                     heads = (*mark.arguments, node)
                     if found := self._add(heads, (*each, *literals), window.relied_on, source):
                         window.quorums.append((member, *found))
@@ -209,7 +210,7 @@ class _Finder:
     def _source(
         self, node: Term, end: Term, required: Iterable[Term], literals: Iterable[Term]
     ) -> tuple[Apply, ...] | None:
-        """Return a message about a window, and atoms that give its integers their values."""
+        """Return the `required` atoms, and those that give a window's integers their values."""
         templates = self._templates
         atoms = [
             atom
@@ -219,7 +220,6 @@ class _Finder:
         ]
         own = free_variables(node) | free_variables(end)
         source = [atom for atom in atoms if atom in required]
-        source = source or [a for a in atoms if a.symbol.is_history and own & free_variables(a)][:1]
         while True:
             free = own.union(*map(free_variables, source))
             bound = {argument for atom in source for argument in atom.arguments}
