@@ -126,10 +126,10 @@ def instances(model: Model, sizes: Mapping[str, int] | None = None) -> Iterator[
     given = dict(sizes or {})
     model = untimed(model, claims(model)) or model
     least, seen = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1), set[Scope]()
-    greatest = _GREATEST._replace(
-        link=_GREATEST.link if model.positions else 1, ticks=_GREATEST.ticks if model.clocks else 1
-    )
-    ranges = [range(low, high + 1) for low, high in zip(least, greatest, strict=True)]
+    ranges = []
+    for kind, low, high in zip(Sizes._fields, least, _GREATEST, strict=True):
+        grows = least._replace(**{kind: high}).by_name(model, given) != least.by_name(model, given)
+        ranges.append(range(low, high + 1) if grows else range(low, low + 1))
     sizes_in_order = (Sizes(*numbers) for numbers in sorted(product(*ranges), key=sum))
     for chosen in dict.fromkeys(tuple(one.by_name(model, given).items()) for one in sizes_in_order):
         for scope in with_parameters(model, chosen, given=given):
