@@ -242,3 +242,23 @@ def test_a_scenario_cannot_overtake_on_a_fifo_link() -> None:
     assert handlers(verdicts[0]) == ["on_request_go", "on_second"]
     assert isinstance(verdicts[1], Impossible)
     assert "next on its link" in verdicts[1].reason
+
+
+def test_a_link_that_is_never_empty_keeps_its_capacity(tmp_path: Path) -> None:
+    spec = tmp_path / "stream.accord"
+    spec.write_text("""protocol Stream
+network fifo
+message Token
+role Node single never crashes:
+    turns: int = 0
+    on start:
+        send Token to self
+        send Token to self
+    on Token:
+        turns := turns + 1
+        send Token to self
+safety few: Node.turns < 4
+""")
+    result = accordant.explore(spec, size="link=3,int=2")
+    assert result.violated == "few"
+    assert len(result.data["execution"]["steps"]) == 5

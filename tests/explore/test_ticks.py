@@ -180,7 +180,77 @@ def test_a_lasso_has_its_ticks() -> None:
 
 
 def test_liveness_that_depends_on_a_clock_is_unknown() -> None:
-    model = alarm("eventually late: Node.wanted leads to Node.now > 2 * Node.now")
+    model = alarm("eventually late: Node.wanted leads to Node.now % 2 = 1")
     verdict = eventually.decide(model, model.eventualities[0], 60).verdict
     assert isinstance(verdict, Unknown)
     assert "depends on a clock" in verdict.reason
+
+
+DETECTOR = """protocol Detector
+clocks drift 1 percent
+network at most once
+message Beat(stamp: int)
+role Worker stops:
+    timer beat after 100 to 100
+    on start: arm beat
+    on timeout beat:
+        send Beat(now) to Monitor
+        arm beat
+role Monitor single never crashes:
+    heard: map Worker to int
+    known: set Worker
+    suspected: set Worker
+    timer check(w: Worker) after 200 to 200
+    on Beat(_) from w:
+        heard[w] := now
+        known += w
+        suspected -= w
+        arm check(w)
+    on timeout check(w):
+        if now - heard[w] > 500: suspected += w
+        arm check(w)
+"""
+
+
+def leads_to(text: str) -> tuple[Model, Possible | Reachable | Unknown]:
+    model = model_of(text)
+    return model, eventually.decide(model, model.eventualities[0], 120, states=3000).verdict
+
+
+def test_a_lease_expires_because_time_passes() -> None:
+    claim = "eventually expires: Server.holder is some leads to Server.now >= Server.free\n"
+    once = LEASE.replace(" or holder = some client", " and holder is none")
+    assert isinstance(leads_to(once + claim)[1], Possible)
+    assert isinstance(leads_to(LEASE + claim)[1], Unknown)  # it can be renewed for ever
+
+
+def test_a_goal_that_time_can_undo_is_unknown() -> None:
+    claim = "eventually gets: forall c: Client: Server.holder = some c leads to c.now < c.until\n"
+    assert isinstance(
+        leads_to(LEASE.replace("clocks", "network reliable\nclocks") + claim)[1], Unknown
+    )
+
+
+def test_a_reading_in_a_message_that_decides_something_is_unknown() -> None:
+    text = LEASE.replace(" or holder = some client", " and holder is none and asked < 7")
+    claim = "eventually expires: Server.holder is some leads to Server.now >= Server.free\n"
+    assert isinstance(leads_to(text + claim)[1], Unknown)
+
+
+def test_a_poll_of_the_clock_must_be_repeated() -> None:
+    polling = ALARM.replace("FAULTS", "never crashes").replace(
+        "        arm bell\n    on timeout bell: rung := true",
+        "        since := now\n        arm bell\n    on timeout bell:\n"
+        "        if now - since > 2000: rung := true\n        AGAIN",
+    )
+    polling = polling.replace("    timer", "    since: int = 0\n    timer")
+    polling += "eventually rings: Node.wanted leads to Node.rung\n"
+    assert isinstance(leads_to(polling.replace("AGAIN", "arm bell"))[1], Possible)
+    model, verdict = leads_to(polling.replace("AGAIN", ""))
+    assert handlers(model, verdict) == ["on_request_set", "tick", "on_timeout_bell", "tick"]
+
+
+def test_a_failure_detector_suspects_a_node_that_has_stopped() -> None:
+    premise = "forall w: Worker: w is down and w in Monitor.known"
+    model = model_of(f"{DETECTOR}eventually complete: {premise} leads to w in Monitor.suspected\n")
+    assert isinstance(eventually.decide(model, model.eventualities[0], 300).verdict, Possible)

@@ -5,19 +5,25 @@ A send that finds no free position is not enabled: the link is full, and blocks 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
 
-from accordant.model.system import Action, Model
+from accordant.model.forms import numbered, rename
+from accordant.model.links import Pending
+from accordant.model.pending import POSITIONS, earlier_position, same_row
+from accordant.model.system import Action, Model, Received, Update
 from accordant.model.term import (
+    Apply,
     Symbol,
     Term,
     Var,
     conjunction,
     conjuncts,
+    disjunction,
     exists,
     free_among,
+    ite,
     negation,
     symbols_of,
 )
@@ -64,6 +70,54 @@ def blocked(model: Model, action: Action) -> Action:
     return replace(
         free, name=f"{action.name} blocked", guard=conjunction((free.guard, negation(room)))
     )
+
+
+def compacted(model: Model) -> Model:
+    """Return the model in which the messages on a fifo link move up as its head is delivered.
+
+    Otherwise positions are reused only once a link is empty, and a long stream fills any link.
+    """
+    fifo = [pending for link in model.links if link.order == "fifo" for pending in link.pending]
+    if not fifo:
+        return model
+    return replace(model, actions=tuple(_moving_up(action, fifo) for action in model.actions))
+
+
+def _moving_up(action: Action, fifo: Sequence[Pending]) -> Action:
+    trigger = action.trigger
+    if action.raises or not isinstance(trigger, Received):
+        return action
+    ends = (trigger.sender, action.node)
+    link = [one for one in fifo if one.symbol.arguments[:2] == (ends[0].sort, ends[1].sort)]
+    if all(one.symbol.declared != trigger.message for one in link):
+        return action
+    updates, fresh = {update.symbol: update for update in action.updates}, numbered("moving ")
+
+    def stays(one: Pending, row: Sequence[Term], position: Term) -> Term:
+        row = (*row[: one.position], position, *row[one.position + 1 :])
+        if (update := updates.get(one.symbol)) is None:
+            return Apply(one.symbol, row)
+        return rename(update.value, fresh, dict(zip(update.formals, row, strict=True)))
+
+    def columns(one: Pending) -> tuple[Var, ...]:
+        return tuple(fresh(Var("", sort)) for sort in one.symbol.arguments)
+
+    def at_head(one: Pending) -> Term:
+        row = columns(one)
+        others = (*row[2 : one.position], *row[one.position + 1 :])
+        return exists(others, stays(one, (*ends, *row[2:]), Apply(POSITIONS.zero, ())))
+
+    moved = {}
+    for one in link:
+        row = columns(one)
+        own = row[one.position]
+        later, between = fresh(own), fresh(own)
+        gap = conjunction((earlier_position(own, between), earlier_position(between, later)))
+        is_next = conjunction((earlier_position(own, later), negation(exists((between,), gap))))
+        behind = exists((later,), conjunction((stays(one, row, later), is_next)))
+        moves = conjunction((same_row(row[:2], ends), negation(disjunction(map(at_head, link)))))
+        moved[one.symbol] = Update(one.symbol, row, ite(moves, behind, stays(one, row, own)))
+    return replace(action, updates=tuple((updates | moved).values()))
 
 
 def observed(model: Model, formulas: Iterable[Term]) -> frozenset[Symbol]:

@@ -53,7 +53,7 @@ _FORMS = 16
 
 
 @dataclass(frozen=True, slots=True)
-class _Linear:
+class Linear:
     """`factor * now + rest`, where `now` is the reading of `clock`, if there is one."""
 
     rest: Term
@@ -161,7 +161,7 @@ def _exact(state: Structure, node: _Node) -> int:
     return cast(int, state.functions[node[0]][node[1],])
 
 
-def _comparisons(model: Model) -> Iterator[tuple[_Linear, Term]]:
+def _comparisons(model: Model) -> Iterator[tuple[Linear, Term]]:
     """Yield each comparison with a clock as `form <= 0`, and a formula that binds its variables."""
     claims = [claim.formula for claim in model.properties]
     claims += (s.expectation for s in model.scenarios if not isinstance(s.expectation, str))
@@ -193,7 +193,7 @@ def _binder(variable: Var, parts: Iterable[Term], computed: frozenset[Sort]) -> 
     return None
 
 
-def _forms(atom: Term, definitions: Mapping[Var, Term]) -> Iterator[_Linear]:
+def _forms(atom: Term, definitions: Mapping[Var, Term]) -> Iterator[Linear]:
     """Yield the forms that change their sign where an atom changes its value as time passes."""
     if not isinstance(atom, AtMost | Equal) or atom.left.sort != INT:
         return
@@ -201,27 +201,29 @@ def _forms(atom: Term, definitions: Mapping[Var, Term]) -> Iterator[_Linear]:
         return  # it defines or stores a value
     sides = [(atom.left, atom.right), (atom.right, atom.left)][: 1 + isinstance(atom, Equal)]
     for left, right in sides:
-        yield from (f for f in _linear(Arithmetic("-", left, right), definitions) if f.factor)
+        yield from (f for f in linear_forms(Arithmetic("-", left, right), definitions) if f.factor)
 
 
-def _linear(term: Term, definitions: Mapping[Var, Term]) -> list[_Linear]:
+def linear_forms(term: Term, definitions: Mapping[Var, Term]) -> list[Linear]:
     """Return the linear forms of the branches of an integer term; none if it has two clocks."""
     if (clock := rounded(term)) is not None:
-        return [_Linear(ZERO, clock, 1)]
+        return [Linear(ZERO, clock, 1)]
     match term:
         case Var() if term in definitions:
-            return _linear(definitions[term], definitions)
+            return linear_forms(definitions[term], definitions)
         case Ite(then=then, otherwise=otherwise):
-            return [*_linear(then, definitions), *_linear(otherwise, definitions)][:_FORMS]
+            return [*linear_forms(then, definitions), *linear_forms(otherwise, definitions)][
+                :_FORMS
+            ]
         case Arithmetic(operator="+" | "-" as operator, left=left, right=right):
-            sign, rights = 1 if operator == "+" else -1, _linear(right, definitions)
+            sign, rights = 1 if operator == "+" else -1, linear_forms(right, definitions)
             return [
-                _Linear(
+                Linear(
                     arithmetic(operator, a.rest, b.rest),
                     a.clock or b.clock,
                     a.factor + sign * b.factor,
                 )
-                for a in _linear(left, definitions)
+                for a in linear_forms(left, definitions)
                 for b in rights
                 if a.clock is None or b.clock in (None, a.clock)
             ][:_FORMS]
@@ -230,9 +232,9 @@ def _linear(term: Term, definitions: Mapping[Var, Term]) -> list[_Linear]:
             | Arithmetic(operator="*", left=Number() as number, right=other)
         ):
             return [
-                _Linear(arithmetic("*", a.rest, number), a.clock, a.factor * number.value)
-                for a in _linear(other, definitions)
+                Linear(arithmetic("*", a.rest, number), a.clock, a.factor * number.value)
+                for a in linear_forms(other, definitions)
             ]
         case _:
             whole = instantiate(term, definitions)
-            return [] if any(map(is_clock, subterms(whole))) else [_Linear(whole)]
+            return [] if any(map(is_clock, subterms(whole))) else [Linear(whole)]

@@ -24,7 +24,7 @@ def timed_symbols(model: Model) -> frozenset[Symbol]:
     while count != len(found):
         count = len(found)
         for action in model.actions:
-            timed = found | _timed_parameters(action, found)
+            timed = found | timed_parameters(action, found)
             found |= {
                 update.symbol
                 for update in action.updates
@@ -33,7 +33,8 @@ def timed_symbols(model: Model) -> frozenset[Symbol]:
     return frozenset(found)
 
 
-def _timed_parameters(action: Action, symbols: Set[Symbol]) -> set[Var]:
+def timed_parameters(action: Action, symbols: Set[Symbol]) -> set[Var]:
+    """Return the parameters of an action that may get their values from some symbols."""
     found: set[Var] = set()
     for formula in (action.guard, *(content.formula for content in action.contents)):
         for atom in subterms(formula):

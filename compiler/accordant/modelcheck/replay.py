@@ -6,11 +6,12 @@ takes the same steps and sees the same violation.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from accordant.finite.evaluate import evaluate
+from accordant.finite.links import new_positions
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import apply, enabled, initial_structure, machine
+from accordant.finite.successors import apply, enabled, extend, initial_structure, machine
 from accordant.finite.unbounded import Unbounded, fails
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Model
@@ -25,7 +26,7 @@ class ReplayError(Exception):
 def chosen(action: Action, arguments: Mapping[Var, Value]) -> dict[Var, Value]:
     """Return the arguments that are chosen from outside, not read from the state."""
     contents = {variable for content in action.contents for variable in content.variables}
-    return {v: arguments[v] for v in action.parameters if v not in contents}
+    return {v: arguments[v] for v in action.parameters if v in arguments and v not in contents}
 
 
 def take(model: Model, structure: Structure, step: Step) -> tuple[Step, Structure] | None:
@@ -52,6 +53,16 @@ def replay(model: Model, start: Structure, steps: Sequence[Step]) -> Trace | Non
         taken.append(result[0])
         states.append(result[1])
     return Trace(tuple(states), tuple(taken))
+
+
+def with_positions(model: Model, start: Structure, steps: Sequence[Step]) -> Iterator[Structure]:
+    """Yield an initial state, and then one whose links have room for all that some steps send."""
+    yield start
+    if model.positions is not None:
+        first = len(start.carriers[model.positions])
+        for number in range(sum(len(new_positions(model, step.action)) for step in steps)):
+            start = extend(model, start, model.positions, f"position {first + number}")
+        yield start
 
 
 def is_initial(model: Model, structure: Structure) -> bool:

@@ -43,7 +43,7 @@ from accordant.modelcheck.scope import (
     voters_of,
     with_parameters,
 )
-from accordant.modelcheck.untimed import claims, retimed, untimed
+from accordant.modelcheck.untimed import claims, retimed, simplified
 from accordant.verdict import NotReached, Reachable, Step, Trace
 
 if TYPE_CHECKING:
@@ -150,7 +150,7 @@ class Search:
         self.scopes = tuple(ranks)
         self.walks = Walks(model, self.scopes)
         self.sweep = Sweep(
-            untimed(model, claims(model)) or model, tuple(sweep_scopes(model, self.scopes))
+            simplified(model, claims(model)), tuple(sweep_scopes(model, self.scopes))
         )
         self._bounded: dict[Scope, _Bounded] = {}
         self._met: dict[str, Reachable | None] = {}
@@ -217,8 +217,7 @@ class Search:
     def _nearer(self, found: Reachable, seconds: float) -> Reachable:
         """Return a shorter execution than one from a sweep that may have passed by some."""
         scope, shortest = self.sweep.shortest(found, seconds)
-        if self.sweep.model is not self.model:
-            shortest = retimed(self.model, shortest)
+        shortest = retimed(self.model, shortest)
         if shortest.bound:
             return shortest
         trace = shortest.trace

@@ -3,15 +3,17 @@
 A timer has a lower bound and no upper one, and a node can pause for any time. So a long enough tick
 lets any armed timer fire, and disables nothing. If nothing else that matters reads a clock, the
 executions are therefore exactly those of an *untimed* model whose timers fire while they are armed.
-That model is finite. `retimed` puts the ticks back into one of its executions.
+That model is finite. `retimed` puts the ticks back into one of its executions, and also undoes
+the renumbering of positions by `finite.links.compacted`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
+from accordant.finite.links import compacted
 from accordant.finite.structure import Structure
 from accordant.finite.successors import initial_structure, machine
 from accordant.finite.timed import has_ticks
@@ -33,7 +35,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.modelcheck.cone_of_influence import relevant
-from accordant.modelcheck.replay import ReplayError, take
+from accordant.modelcheck.replay import ReplayError, take, with_positions
 from accordant.verdict import Reachable, Step
 
 
@@ -128,38 +130,78 @@ def untimed(model: Model, asked: Iterable[Term], armed: bool = True) -> Model | 
     )
 
 
+def simplified(model: Model, asked: Iterable[Term]) -> Model:
+    """Return a model with the same executions and fewer states; `retimed` translates back."""
+    return compacted(untimed(model, asked) or model)
+
+
 def retimed(model: Model, found: Reachable) -> Reachable:
-    """Return an execution of the untimed model as one of `model`. Raises `ReplayError`."""
-    if model.clocks is None or not has_ticks(model):
+    """Return an execution of an untimed or compacted model as one of `model`.
+
+    Raises `ReplayError`.
+    """
+    if model.positions is None and not has_ticks(model):
         return found
-    first, own = found.trace.states[0], set(model.symbols)
-    functions = dict(first.functions)
-    for start in model.clocks.starts:
-        functions[start] = {(node,): 0 for node in first.carriers[start.arguments[0]]}
-    relations = {symbol: rows for symbol, rows in first.relations.items() if symbol in own}
-    states = [initial_structure(model, Structure(first.carriers, relations, functions))]
-    steps, places = list[Step](), [0]
-    actions = {action.name: action for action in model.actions}
-    for step in found.trace.steps:
-        timed = Step(actions.get(step.action.name, step.action), step.arguments)
-        for taken, state in _after_waiting(model, states[-1], timed):
-            steps.append(taken)
-            states.append(state)
-        places.append(len(steps))
-    endless = found.endless
-    if endless is not None:
-        endless = replace(endless, since=places[endless.since], again=places[endless.again])
-    trace = replace(found.trace, states=tuple(states), steps=tuple(steps))
-    return replace(found, trace=trace, endless=endless)
+    for start in with_positions(model, found.trace.states[0], found.trace.steps):
+        run = Retiming(model, start)
+        if all(run.take(run.own(step)) for step in found.trace.steps):
+            return run.finished(found)
+    raise ReplayError("an execution does not replay with its ticks and positions")
 
 
-def _after_waiting(model: Model, state: Structure, step: Step) -> list[tuple[Step, Structure]]:
-    """Take a step, after the shortest tick that enables it if it needs one."""
-    if (taken := take(model, state, step)) is not None:
-        return [taken]
-    (tick,) = (action for action in model.actions if isinstance(action.trigger, Ticked))
-    for arguments in machine(model).enabled(tick, state, {}):
-        later = machine(model).apply(tick, state, arguments)
-        if (taken := take(model, later, step)) is not None:
-            return [(Step(tick, arguments), later), taken]
-    raise ReplayError(f"no tick enables a step of {step.action.name}")
+class Retiming:
+    """An execution that follows another one step by step, and inserts the ticks that it needs."""
+
+    def __init__(self, model: Model, first: Structure) -> None:
+        """`first`: the initial state of the other. Clocks that it lacks start at zero."""
+        own, functions = set(model.symbols), dict(first.functions)
+        for start in model.clocks.starts if model.clocks else ():
+            nodes = first.carriers[start.arguments[0]]
+            functions.setdefault(start, {(node,): 0 for node in nodes})
+        relations = {symbol: rows for symbol, rows in first.relations.items() if symbol in own}
+        self.states = [initial_structure(model, Structure(first.carriers, relations, functions))]
+        self._model, self._steps = model, list[Step]()
+        self._actions = {action.name: action for action in model.actions}
+        self._places = [0]  # of the other's states
+
+    def own(self, step: Step) -> Step:
+        """Return a step with this model's action of the same name, if it has one."""
+        return Step(self._actions.get(step.action.name, step.action), step.arguments)
+
+    def take(self, step: Step) -> bool:
+        """Take a step, after the shortest tick that enables it; return whether that is possible."""
+        if not self.wait(lambda state: take(self._model, state, step) is None):
+            return False
+        taken = take(self._model, self.states[-1], step)
+        assert taken is not None
+        self._append(*taken)
+        self._places[-1] += 1
+        return True
+
+    def wait(self, waiting: Callable[[Structure], bool]) -> bool:
+        """Take the shortest tick, or none, that ends a condition; return whether one does."""
+        if waiting(state := self.states[-1]):
+            evaluator = machine(self._model)
+            ticks = (
+                (Step(action, arguments), evaluator.apply(action, state, arguments))
+                for action in self._model.actions
+                if isinstance(action.trigger, Ticked)
+                for arguments in evaluator.enabled(action, state, {})
+            )
+            if (tick := next((one for one in ticks if not waiting(one[1])), None)) is None:
+                return False
+            self._append(*tick)
+        self._places.append(len(self._steps))
+        return True
+
+    def _append(self, step: Step, state: Structure) -> None:
+        self._steps.append(step)
+        self.states.append(state)
+
+    def finished(self, other: Reachable) -> Reachable:
+        """Return the execution, once it has followed every step of the other."""
+        endless, places = other.endless, self._places
+        if endless is not None:
+            endless = replace(endless, since=places[endless.since], again=places[endless.again])
+        trace = replace(other.trace, states=tuple(self.states), steps=tuple(self._steps))
+        return replace(other, trace=trace, endless=endless)

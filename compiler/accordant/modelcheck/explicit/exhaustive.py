@@ -35,7 +35,7 @@ from accordant.modelcheck.scope import (
     with_parameters,
     with_range,
 )
-from accordant.modelcheck.untimed import claims, retimed, untimed
+from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler
 from accordant.native.engine import Limits, Progress, Stop
 from accordant.verdict import Reachable
@@ -328,9 +328,18 @@ def look(
 
     `searching`: the most seconds from when the first program is compiled.
     """
-    if (plain := untimed(model, claims(model))) is not None and plain is not model:
-        seen = look(plain, scope, options, until, watch, searching)
-        return dataclasses.replace(seen, found=seen.found and retimed(model, seen.found))
+    seen = _look(simplified(model, claims(model)), scope, options, until, watch, searching)
+    return dataclasses.replace(seen, found=seen.found and retimed(model, seen.found))
+
+
+def _look(
+    model: Model,
+    scope: Scope,
+    options: ExploreOptions,
+    until: float | None,
+    watch: Callable[[Progress], None],
+    searching: float,
+) -> Seen:
     deadline = Deadline(None if until is None else until - time.monotonic())
     try:
         begun, missing = limited(deadline.remaining, partial(begin, model, scope))

@@ -27,12 +27,14 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline
+from accordant.finite.links import compacted
 from accordant.finite.naming import Naming
 from accordant.finite.structure import Row, Structure
 from accordant.finite.unbounded import Unbounded
 from accordant.model.system import Eventuality, Model
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.initial_states import starts
+from accordant.modelcheck.liveness.expiry import Expiries
 from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, labelled
 from accordant.modelcheck.liveness.instances import TIMED, Survey, cached, with_sets, with_ticks
@@ -41,7 +43,7 @@ from accordant.modelcheck.liveness.links import DEAFENING
 from accordant.modelcheck.liveness.livelock import find_livelock, shiftable
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.scope import Scope
-from accordant.modelcheck.untimed import untimed
+from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import TooLarge
 from accordant.verdict import (
     Endless,
@@ -50,6 +52,10 @@ from accordant.verdict import (
     Unknown,
 )
 from accordant.verdict import Step as Taken
+
+_SPURIOUS = Unknown(
+    "it fails if comparisons with clocks may change in any order, but perhaps not with real clocks"
+)
 
 _LIVELOCKS = 4
 """How many instances are searched for a livelock again, with more ordered values."""
@@ -66,11 +72,19 @@ def decide(
 
     Raises `ReplayError` if the evaluator does not agree with what was found.
     """
-    plain = untimed(model, (eventuality.before, eventuality.after), armed=False)
+    plain, claim = untimed(model, (eventuality.before, eventuality.after), armed=False), eventuality
+    expiries = None
+    if plain is None:
+        expiries = Expiries(model, eventuality)
+        plain, claim = expiries.model, expiries.claim
     if plain is None:
         return EventualityResult(eventuality, TIMED)
-    survey = _LeadsTo(plain, eventuality, Deadline(seconds), states)
+    survey = _LeadsTo(compacted(plain), claim, Deadline(seconds), states)
     verdict = cached(model, eventuality, states, cache, survey.verdict)
+    if expiries is not None and isinstance(verdict, Reachable):
+        return EventualityResult(
+            eventuality, expiries.confirmed(retimed(plain, verdict)) or _SPURIOUS
+        )
     return EventualityResult(eventuality, with_ticks(model, verdict))
 
 

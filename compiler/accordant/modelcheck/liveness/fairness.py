@@ -206,7 +206,7 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
         Update(before, eventuality.variables, conjunction((*inside, eventuality.before))),
         Update(after, eventuality.variables, conjunction((*inside, eventuality.after))),
     )
-    armed = [timer.armed for timer in model.timers]
+    armed = [timer.armed for timer in model.timers if timer.armed not in model.symbols]
     with_labels = _with_look(model, armed, (*actions, *further), look)
     kept = relevant(with_labels, (update.symbol for update in look))
     lasts = tuple(not isinstance(action.trigger, Crashed) for action in actions)

@@ -58,11 +58,11 @@ _CUT_LISTS = f"{_CUT} or exceeds the length of lists"
 
 Verdict: TypeAlias = Possible | Reachable | Unknown
 
-TIMED = Unknown("a guard or the property depends on a clock; liveness is decided only for timers")
+TIMED = Unknown("it depends on a clock in a way that liveness checking does not support")
 
 
 def with_ticks(model: Model, verdict: Verdict) -> Verdict:
-    """Return a verdict on the untimed model as one on `model`."""
+    """Return a verdict on an untimed or compacted model as one on `model`."""
     return retimed(model, verdict) if isinstance(verdict, Reachable) else verdict
 
 

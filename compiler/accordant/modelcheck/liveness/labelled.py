@@ -10,17 +10,16 @@ from functools import cached_property
 from msgspec import structs
 
 from accordant.deadline import Deadline
-from accordant.finite.links import new_positions
 from accordant.finite.priority import Rivals
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
-from accordant.finite.successors import extend, machine
+from accordant.finite.successors import machine
 from accordant.model.system import Model
 from accordant.model.term import TRUE, Sort, Symbol
 from accordant.modelcheck.liveness.fair_cycles import Kind, Step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, has_ranges, in_range
 from accordant.modelcheck.liveness.state_graph import CompiledGraph, StateGraph
-from accordant.modelcheck.replay import ReplayError, replay
+from accordant.modelcheck.replay import ReplayError, replay, with_positions
 from accordant.native.build import NoCompiler
 from accordant.native.layout import Layout
 from accordant.native.source import Labels, check_size
@@ -130,16 +129,11 @@ class Instance:
             # A step that changes nothing but timers changes nothing in the model.
             bare = structs.replace(step.action, guard=TRUE, updates=())
             taken.append(structs.replace(step, action=own.get(step.action.name, bare)))
-        start = _restricted(model, start or self.start)
-        trace = replay(model, start, taken)
-        if trace is None and model.positions is not None:  # the instance has dropped a backlog
-            sends = sum(len(new_positions(model, step.action)) for step in taken)
-            for number in range(sends):
-                start = extend(model, start, model.positions, f"further position {number}")
-            trace = replay(model, start, taken)
-        if trace is None:
-            raise ReplayError("an execution of an instance does not replay")
-        return trace
+        # The labelled model may have dropped a backlog of messages.
+        for first in with_positions(model, _restricted(model, start or self.start), taken):
+            if (trace := replay(model, first, taken)) is not None:
+                return trace
+        raise ReplayError("an execution of an instance does not replay")
 
     def step(self, edge: Step) -> Taken:
         """Return the evaluator's step for an edge. Raises `ReplayError` if it has none."""

@@ -31,7 +31,7 @@ from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import inputs
-from accordant.finite.links import observed
+from accordant.finite.links import compacted, observed
 from accordant.finite.priority import Rivals
 from accordant.finite.ranges import collection_sorts, computed_sorts, sorts_inside
 from accordant.finite.structure import Structure
@@ -92,7 +92,7 @@ def decide(
     plain = untimed(model, (possibility.formula,))
     if plain is None:
         return PossibilityResult(possibility, TIMED)
-    survey = _Reachability(plain, possibility, Deadline(seconds), states)
+    survey = _Reachability(compacted(plain), possibility, Deadline(seconds), states)
     verdict = cached(model, possibility, states, cache, survey.verdict)
     return PossibilityResult(possibility, with_ticks(model, verdict))
 
