@@ -14,7 +14,15 @@ from lsprotocol import types
 from tests.editor.client import at
 
 ROOT = Path(__file__).parents[2]
-QUICK = ("all_constructs", "all_data", "raft", "raft_election", "reliable_broadcast", "seats")
+QUICK = (
+    "all_constructs",
+    "all_data",
+    "all_systems",
+    "raft",
+    "raft_election",
+    "reliable_broadcast",
+    "seats",
+)
 SPECS = [
     pytest.param(path, id=path.stem, marks=[] if path.stem in QUICK else pytest.mark.slow)
     for folder in ("specs", "tests")
