@@ -23,6 +23,7 @@ from accordant.model.forms import (
     lift_conditionals,
     numbered,
     rename,
+    replace,
     transform,
 )
 from accordant.model.system import Action, Ticked
@@ -163,11 +164,17 @@ class _Finder:
                 continue  # it was there before
             literals += guard
             messages = [a for a in literals if isinstance(a, Apply) and a.symbol.is_history]
+            for equation, general in _fields_equal_to_state(literals):
+                # The window of a message that matches now was that of any such message before.
+                heads = [replace(head, general) for head in mark.arguments]
+                if heads != [*mark.arguments]:
+                    others = tuple(one for one in literals if one != equation)
+                    self._add(heads, others, window.relied_on, messages[:1])
             self._add(mark.arguments, literals, window.relied_on, messages[:1])
             for member, node, condition in _quorum_conditions(literals):
                 for each in self._cases(condition, True):
                     source = [atom for atom in each if isinstance(atom, Apply)] or messages[:1]
-                    heads = (*mark.arguments, node)
+                    heads = [*mark.arguments, node]
                     if found := self._add(heads, (*each, *literals), window.relied_on, source):
                         window.quorums.append((member, *found))
 
@@ -311,6 +318,19 @@ def _compared(literal: Term) -> tuple[Term, Term, bool] | None:
 def within(reading: Term, end: Term) -> Term:
     """Return `reading < end`."""
     return negation(at_most(end, reading))
+
+
+def _fields_equal_to_state(literals: Iterable[Term]) -> Iterator[tuple[Term, dict[Term, Term]]]:
+    """Yield the equations between a stored integer and a variable, also as a replacement."""
+    for literal in literals:
+        match literal:
+            case (
+                Equal(left=Var() as name, right=Apply() as stored)
+                | Equal(left=Apply() as stored, right=Var() as name)
+            ) if name.sort == INT:
+                yield literal, {stored: name}
+            case _:
+                pass
 
 
 def _quorum_conditions(literals: Iterable[Term]) -> Iterator[tuple[Symbol, Var, Term]]:
