@@ -3,12 +3,12 @@
 Random executions and the native engine try only a small range of integers. Here they are unknowns
 of Z3, so a bug is found whichever values it needs. Depths grow in all instances in turn, with the
 smaller instances ahead. An execution is then given as few steps, and as small integers, as time
-allows, and replayed in the evaluator.
+allows, and replayed in the evaluator. With clocks, `phases` also looks for longer executions.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -16,19 +16,23 @@ from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime
 from accordant.model.sorts import IntegerSort
-from accordant.model.system import Model
+from accordant.model.system import Model, Ticked
+from accordant.modelcheck.bmc.phases import Phases, broken, optional_steps
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
-from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, with_free_parameters
+from accordant.modelcheck.bmc.symbolic_unrolling import Layer, SymbolicUnrolling, with_free_parameters
 from accordant.modelcheck.replay import ReplayError, replay, violations
 from accordant.modelcheck.scope import Scope
-from accordant.verdict import Reachable
+from accordant.verdict import Reachable, Trace
 
 _HEAD_START: Final = 3
 """How many steps an instance is ahead of the next greater one."""
 
 _SIMPLER_SECONDS: Final = 3.0
 """Time for fewer steps, and again for smaller integers, even after the deadline."""
+
+_QUICK_SECONDS: Final = 1.5
+"""With clocks, the least time for plain unrolling before long executions are tried."""
 
 _COUNTED: Final = {"lists": "elements", "maps": "integer or list keys", "ranges": "integers"}
 
@@ -47,6 +51,7 @@ class SymbolicSearch:
             self._ranks.setdefault(with_free_parameters(model, scope), rank)
         self._unrollings: dict[Scope, SymbolicUnrolling] = {}
         self._clear: dict[str | None, dict[Scope, int]] = {}  # steps without a violation
+        self._phases: dict[str | None, Phases] = {}
 
     def has_initial_state(self, scope: Scope, deadline: Deadline) -> bool:
         """Return whether the scope has an initial state that satisfies the axioms.
@@ -65,6 +70,38 @@ class SymbolicSearch:
         Another call continues where this one ends. Raises `ReplayError` if the evaluator does not
         agree with the solver.
         """
+        if self._model.clocks is not None:
+            found = self._unrolled(name, deadline.within(max(_QUICK_SECONDS, deadline.remaining / 8)))
+            if found is not None or self.is_complete(name):
+                return found
+            phases = self._phases.setdefault(name, Phases(self._model, self._ranks, name))
+            if (long := phases.violation(deadline.within(deadline.remaining * 2 / 3))) is not None:
+                return self.simplified(name, *long)
+        return self._unrolled(name, deadline)
+
+    def simplified(self, name: str | None, scope: Scope, trace: Trace) -> Reachable:
+        """Return a violation by a subsequence of a trace's actions, with round clock values.
+
+        It is the trace itself if the solver finds no other in time.
+        """
+        with suppress(OutOfTime):
+            limit = Deadline(2 * _SIMPLER_SECONDS)
+            scope = with_free_parameters(self._model, scope)
+            unrolling = SymbolicUnrolling(self._model, scope, True, limit)
+            layers = optional_steps(unrolling, (step.action for step in trace.steps))
+            kept = [broken(unrolling, layers, name, layers[-1:])]
+            if unrolling.circuit.solve(kept, limit):
+                ticks = [isinstance(step.action.trigger, Ticked) for step in trace.steps]
+                order = sorted(range(len(layers)), key=lambda number: not ticks[number])
+                within = "shorter ones may exist (out of time)"
+                with suppress(OutOfTime):
+                    unrolling.circuit.prefer(kept, [-layers[i].active for i in order], limit)
+                    within = "no single step can be removed"
+                return self._finished(unrolling, layers, kept, name, within)
+        names = (found for found in violations(self._model, trace) if name in (None, found))
+        return self._reachable(min(names), scope, trace, f"with {scope.describe(self._model)}")
+
+    def _unrolled(self, name: str | None, deadline: Deadline) -> Reachable | None:
         clear = self._clear.setdefault(name, {})
         skipped: set[Scope] = set()
         for scope, depth in self._turns(deadline):
@@ -122,11 +159,7 @@ class SymbolicSearch:
 
     def _values(self, scopes: Iterable[Scope]) -> str:
         """Return in words which integers, lists and maps the search has covered."""
-        limits = {k: n for s in scopes for k, n in self._unrollings[s].circuit.limits.items()}
-        texts = (
-            f"{what} of up to {size} {_COUNTED[what]}" for what, size in sorted(limits.items())
-        )
-        return ", ".join(("any integers", *texts))
+        return _covered(self._unrollings[scope] for scope in scopes)
 
     def _turns(self, deadline: Deadline) -> Iterator[tuple[Scope, int]]:
         """Yield instances and depths until the deadline. Beyond six, depths go in twos."""
@@ -158,7 +191,7 @@ class SymbolicSearch:
 
     def _simplest(self, unrolling: SymbolicUnrolling, name: str | None, depth: int) -> Reachable:
         """Minimise the execution in the last solution, and replay it."""
-        circuit, model = unrolling.circuit, self._model
+        circuit = unrolling.circuit
         unrolling.deadline = Deadline(None)  # the formula is grounded already
         kept = self._broken(unrolling, name, depth)
         layers = [unrolling.layer(number) for number in range(depth)]
@@ -171,6 +204,19 @@ class SymbolicSearch:
                 if known or not circuit.solve([*kept, -layers[fewer].active], limit):
                     break
             within = "no execution has fewer steps"
+        return self._finished(unrolling, layers, kept, name, within)
+
+    def _finished(
+        self,
+        unrolling: SymbolicUnrolling,
+        layers: Sequence[Layer],
+        kept: list[Literal],
+        name: str | None,
+        within: str,
+    ) -> Reachable:
+        """Keep the actions of the last solution, make its integers small, and replay it."""
+        circuit, model = unrolling.circuit, self._model
+        unrolling.deadline = Deadline(None)
         for layer in layers:
             step = layer.step()
             kept.append(-layer.active if step is None else layer.fires[step.action.name])
@@ -181,15 +227,24 @@ class SymbolicSearch:
             circuit.shrink(kept, unknowns, Deadline(_SIMPLER_SECONDS))
         start = unrolling.first.solution()
         trace = replay(model, start, [step for layer in layers if (step := layer.step())])
-        broken = [] if trace is None else [n for n in violations(model, trace) if name in (None, n)]
-        if trace is None or not broken:
+        names = [] if trace is None else [n for n in violations(model, trace) if name in (None, n)]
+        if trace is None or not names:
             raise ReplayError("an execution that the solver found does not replay")
-        values: dict[str, int] = dict(unrolling.scope.parameters)
-        for declaration in model.sorts_of(IntegerSort):
+        words = f"with {unrolling.scope.describe(model)} and {_covered([unrolling])}, {within}"
+        return self._reachable(min(names), unrolling.scope, trace, words)
+
+    def _reachable(self, name: str, scope: Scope, trace: Trace, words: str) -> Reachable:
+        values: dict[str, int] = dict(scope.parameters)
+        for declaration in self._model.sorts_of(IntegerSort):
             for symbol in declaration.parameters:
-                value = start.functions[symbol][()]
+                value = trace.states[0].functions[symbol][()]
                 assert isinstance(value, int)
                 values[symbol.declared] = value
-        covered = self._values([unrolling.scope])
-        words = f"with {unrolling.scope.describe(model)} and {covered}, {within}"
-        return Reachable(min(broken), replace(trace, parameters=tuple(values.items())), words)
+        return Reachable(name, replace(trace, parameters=tuple(values.items())), words)
+
+
+def _covered(unrollings: Iterable[SymbolicUnrolling]) -> str:
+    """Return in words which integers, lists and maps some unrollings cover."""
+    limits = {what: size for one in unrollings for what, size in one.circuit.limits.items()}
+    texts = (f"{what} of up to {size} {_COUNTED[what]}" for what, size in sorted(limits.items()))
+    return ", ".join(("any integers", *texts))

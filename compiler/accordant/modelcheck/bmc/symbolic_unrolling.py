@@ -7,7 +7,7 @@ the actions share, so an integer input is one unknown of the solver and can have
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations
 
@@ -38,14 +38,18 @@ from accordant.verdict import Step
 
 
 class Layer:
-    """One step from a state, or none. `fires`: by the action's name, whether it is taken."""
+    """One step from a state, or none. `fires`: by the action's name, whether it is taken.
 
-    def __init__(self, before: SymbolicGrounder) -> None:
+    The step is one of `actions`, if these are given.
+    """
+
+    def __init__(self, before: SymbolicGrounder, actions: Sequence[Action] | None = None) -> None:
         self._ground = ground = before.alike()
         self._shared: dict[tuple[Sort, int], Cell] = {}
         self._arguments: dict[str, dict[Var, Cell]] = {}
         self._assertions: dict[tuple[str, str], Term] = {}
-        actions, circuit = ground.model.actions, ground.circuit
+        actions = self._actions = ground.model.actions if actions is None else actions
+        circuit = ground.circuit
         self.fires = {action.name: circuit.variable() for action in actions}
         circuit.require([-one, -other] for one, other in combinations(self.fires.values(), 2))
         self.active = circuit.disjunction(self.fires.values())
@@ -109,7 +113,7 @@ class Layer:
     def step(self) -> Step | None:
         """Return the step of the last solution, without its definitions; None if there is none."""
         ground = self._ground
-        for action in ground.model.actions:
+        for action in self._actions:
             if self.fires[action.name] in ground.circuit.assignment.true:
                 cells = self._arguments[action.name].items()
                 return Step(action, {v: ground.element(v.sort, cell) for v, cell in cells})
@@ -150,6 +154,16 @@ class SymbolicUnrolling:
             self.circuit.require([-layer.active, last.active] for last in self._layers[-1:])
             self._layers.append(layer)
         return self._layers[number]
+
+    def extend(self, actions: Sequence[Action], count: int) -> list[Layer]:
+        """Append layers for up to `count` steps of some actions, even after idle layers."""
+        added: list[Layer] = []
+        for _ in range(count):
+            layer = Layer(self.state(len(self._layers)), actions)
+            self.circuit.require([-layer.active, last.active] for last in added[-1:])
+            self._layers.append(layer)
+            added.append(layer)
+        return added
 
     def state(self, steps: int) -> SymbolicGrounder:
         """Return the state after so many layers."""
