@@ -187,6 +187,7 @@ class Search:
             met = self._met.pop(name)
         else:
             met = self.walks.violation(name, min(_FIRST_SECONDS, deadline.remaining / 4))
+        met = self._rounded(met)
         if met is not None:
             self.sweep.begin_with(_around(self.model, self.walks.instances[met.name]))
         if self._symbolic is not None:
@@ -203,16 +204,26 @@ class Search:
                 return met
             return nearest
         if met is None and self.walks.grown:  # what the solver looks at may lack values
-            met = self.walks.violation(name, deadline.remaining / 8)
+            met = self._rounded(self.walks.violation(name, deadline.remaining / 8))
         if met is None:
             found, complete = self._unroll(name, deadline.within(deadline.remaining * 3 / 4))
             if isinstance(found, Reachable) or (complete and not self.walks.grown):
                 return found
-            return self.walks.violation(name, deadline.remaining) or found
+            return self._rounded(self.walks.violation(name, deadline.remaining)) or found
         shorter, _ = self._unroll(name, deadline.within(_SHORTER_SECONDS))
         if isinstance(shorter, Reachable) and len(shorter.trace.steps) <= len(met.trace.steps):
             return shorter
         return met
+
+    def _rounded(self, met: Reachable | None) -> Reachable | None:
+        """Return a random execution with fewer ticks and round clock values, if it has clocks."""
+        if met is None or self.model.clocks is None or self._symbolic is None:
+            return met
+        found = self._symbolic.simplified(met.name, self.walks.instances[met.name], met.trace)
+        better = found.trace.steps != met.trace.steps and is_broken(
+            self.model, met.name, found.trace
+        )
+        return found if better else met
 
     def _nearer(self, found: Reachable, seconds: float) -> Reachable:
         """Return a shorter execution than one from a sweep that may have passed by some."""

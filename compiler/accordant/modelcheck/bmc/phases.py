@@ -85,7 +85,10 @@ class Phases:
 
 
 def broken(
-    unrolling: SymbolicUnrolling, layers: Sequence[Layer], name: str | None, asserting: Iterable[Layer]
+    unrolling: SymbolicUnrolling,
+    layers: Sequence[Layer],
+    name: str | None,
+    asserting: Iterable[Layer],
 ) -> Literal:
     """Return that `name` is violated after the layers, or in a step of one of the `asserting`."""
     state = unrolling.state(len(layers))

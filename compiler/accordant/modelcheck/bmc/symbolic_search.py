@@ -20,7 +20,11 @@ from accordant.model.system import Model, Ticked
 from accordant.modelcheck.bmc.phases import Phases, broken, optional_steps
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
-from accordant.modelcheck.bmc.symbolic_unrolling import Layer, SymbolicUnrolling, with_free_parameters
+from accordant.modelcheck.bmc.symbolic_unrolling import (
+    Layer,
+    SymbolicUnrolling,
+    with_free_parameters,
+)
 from accordant.modelcheck.replay import ReplayError, replay, violations
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Reachable, Trace
@@ -71,7 +75,9 @@ class SymbolicSearch:
         agree with the solver.
         """
         if self._model.clocks is not None:
-            found = self._unrolled(name, deadline.within(max(_QUICK_SECONDS, deadline.remaining / 8)))
+            found = self._unrolled(
+                name, deadline.within(max(_QUICK_SECONDS, deadline.remaining / 8))
+            )
             if found is not None or self.is_complete(name):
                 return found
             phases = self._phases.setdefault(name, Phases(self._model, self._ranks, name))
