@@ -13,6 +13,7 @@ from tests.compiling import ROOT
 
 SPECS = ["specs/paxos.accord", "specs/two_phase_commit.accord", "tests/specs/all_constructs.accord"]
 SPECS += [f"tests/emit/specs/{name}.accord" for name in ("integers", "routines", "conveniences")]
+SPECS += ["tests/specs/all_systems.accord"]
 
 
 def mutant(text: str, random_: random.Random) -> str:

@@ -106,7 +106,7 @@ def _variable(code: Expressions, name: tree.Name) -> Place | None:
             name.span,
             "declare it without `const` to assign it"
             if variable.role is not None
-            else f"copy it into a variable: `durable mine: {variable.type} = {name.text}`",
+            else f"copy it into a variable of the role: `durable mine: TYPE = {name.text}`",
             (Label(variable.span, "declared here"),),
         )
         return None
