@@ -14,6 +14,7 @@ from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from random import Random
 from tempfile import TemporaryDirectory
 from typing import Final, Literal
 
@@ -25,18 +26,20 @@ from accordant_runtime.checking import CheckingError, Model, Monitor, Violation
 from accordant_runtime.checking.coverage import Coverage
 from accordant_runtime.checking.requests import Possible, PossibleRequests
 from accordant_runtime.codec import Codec, Json
-from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.constants import draw_cluster
+from accordant_runtime.contract import Module, NodeId, shared_fields
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster, nodes
 from accordant_runtime.schedule import Schedule
+from accordant_runtime.shared import SHARED, decode_shared, with_shared
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults
 from accordant_runtime.simulation.replay import replay
-from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink
+from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink, shrink_clocks
 from accordant_runtime.simulation.shrink_collections import shrink_collections
 from accordant_runtime.simulation.shrink_integers import shrink_integers
 from accordant_runtime.simulation.simulator import Run, simulate
 from accordant_runtime.simulation.transcript import lines
-from accordant_runtime.step import FailedAssertion, Step
+from accordant_runtime.step import Entry, FailedAssertion
 from accordant_runtime.types import Types
 
 CHUNK: Final = 8
@@ -48,7 +51,8 @@ class Plan:
 
     `module` is the path of a generated module and `sizes` its cluster, as for `make_cluster`.
     `constants` are by node and name, encoded as in a schedule; what they leave out is one of the
-    `choices`, which are like them, or drawn for each seed if there are none. With a `model`, every
+    `choices`, which are like them, or drawn for each seed if there are none. Shared constants
+    are under the key `shared.SHARED` in both. With a `model`, every
     step is checked against it, and its properties after each step or at the end, as `check` says
     (invariants too, or safety alone); without one, or if `check` is `off`, nothing is. The share
     `repeat` of the seeds is run twice. If `stop_early`, seeds after one with a violation are not
@@ -322,10 +326,15 @@ def _repeat(plan: Plan, module: Module, seed: int, monitor: Monitor | None) -> t
 def _simulate(plan: Plan, module: Module, seed: int, monitor: Monitor | None, record: bool) -> Run:
     cluster = make_cluster(module, plan.sizes)
     codec, roles = Codec(module), nodes(module, cluster)
-    constants = {id: dict(given) for id, given in plan.constants.items()}
+    constants = {id: dict(values) for id, values in plan.constants.items()}
     if plan.choices:
         for id, chosen in plan.choices[seed % len(plan.choices)].items():
             constants[id] = {**chosen, **constants.get(id, {})}
+    shared = decode_shared(module, constants.pop(SHARED, {}), complete=False)
+    given = {id: codec.decode_constants(roles[id], values) for id, values in constants.items()}
+    cluster = with_shared(module, cluster, shared)
+    if free := shared_fields(module).keys() - shared.keys():
+        cluster, given = draw_cluster(module, cluster, given, Random(f"{seed}:shared"), free)
     return simulate(
         module,
         cluster,
@@ -334,7 +343,7 @@ def _simulate(plan: Plan, module: Module, seed: int, monitor: Monitor | None, re
         duration=plan.duration,
         faults=plan.faults,
         workload=None if plan.model is None else PossibleRequests(module, cluster, plan.model),
-        constants={id: codec.decode_constants(roles[id], given) for id, given in constants.items()},
+        constants=given,
         observer=monitor,
         record=record,
         possible=(lambda _: True) if plan.model is None else Possible(module, cluster, plan.model),
@@ -405,7 +414,7 @@ def attempt_for(
     """Return the attempt of which a schedule fails by a violation of that kind and name."""
     monitor = None if model is None else Monitor(model, invariants=invariants)
 
-    def attempt(schedule: Schedule) -> tuple[Step, ...] | None:
+    def attempt(schedule: Schedule) -> tuple[Entry, ...] | None:
         for adapt in (False, True):
             result = replay(module, schedule, monitor, skip_impossible=True, adapt=adapt)
             found = [] if monitor is None else list(monitor.violations)
@@ -462,4 +471,4 @@ def reproduce(plan: Plan, seed: int, *, max_replays: int = 2000) -> Reproduced |
     shrunk = shrink(run.schedule, attempt, max_replays=max_replays)
     shrunk = shrink_collections(Types(module), shrunk, attempt, max_replays)
     shrunk = shrink_integers(Types(module), shrunk, attempt, max_replays)
-    return Reproduced(violation, run.schedule, shrunk)
+    return Reproduced(violation, run.schedule, shrink_clocks(shrunk, attempt))

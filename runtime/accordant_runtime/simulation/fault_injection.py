@@ -76,6 +76,7 @@ class Mishaps:
         elif kind == HEAL:
             for member in world.nodes.values():
                 member.side = 0
+            world.release()
             if world.witness.recording:
                 world.witness.records.append(Healed(world.now))
             world.schedule(world.now + self._wait(faults.partition_interval), PARTITION)
@@ -106,7 +107,7 @@ class Mishaps:
         """
         if node.doomed:
             self.crash(node, "before persist")
-        if sender is not None:
+        if sender is not None and not self._world.retains(sender, node, content):
             world = self._world
             world.counts["down"] += 1
             if world.witness.recording:
@@ -152,7 +153,7 @@ class Mishaps:
         world.witness.before(step, node.code)
         world.witness.after(world.now, step, node.code, ())
         arrival = world.now + self._latencies[int(self._chaos.random() * TABLE_SIZE)]
-        world.schedule(arrival, DELIVER, world.nodes[step.receiver], step.message, step.node)
+        world.post(arrival, step.node, world.nodes[step.receiver], step.message)
 
     def _wait(self, mean: int) -> int:
         return 1 + int(self._chaos.expovariate(1.0) * mean * 1000)

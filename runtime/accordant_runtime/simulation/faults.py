@@ -44,6 +44,8 @@ class Faults:
     forge_interval: int = 0  # from one message that Byzantine nodes make up to the next
     skew: float = 0.0  # clocks run this much too fast or slow, at most
     swarm: bool = False  # each run has a weather of its own, see `weather`
+    pause_interval: int = 0  # from one pause to the next; only in modules with clocks
+    pause_range: tuple[int, int] = (10, 500)  # of a pause that does not end at a threshold
 
     def __post_init__(self) -> None:
         for name in ("loss", "duplication", "delay", "torn", "skew"):
@@ -51,21 +53,22 @@ class Faults:
                 raise ValueError(f"`{name}` is not a probability")
         if self.loss + self.duplication + self.delay >= 1.0:
             raise ValueError("loss, duplication and delay leave no message untouched")
-        for name in ("delay_range", "partition_range", "down_range"):
+        for name in ("delay_range", "partition_range", "down_range", "pause_range"):
             low, high = getattr(self, name)
             if not 0 < low <= high:
                 raise ValueError(f"`{name}` is not a range of positive times")
-        if min(self.partition_interval, self.crash_interval, self.forge_interval) < 0:
+        intervals = self.partition_interval, self.crash_interval, self.forge_interval
+        if min(*intervals, self.pause_interval) < 0:
             raise ValueError("an interval is negative")
 
     def without(self, *names: str) -> Faults:
         """Return the same faults with some turned off.
 
-        `names` are those of the rates, or `partition`, `crash` and `forge`.
+        `names` are those of the rates, or `partition`, `crash`, `forge` and `pause`.
         """
         changes: dict[str, Any] = {}
         for name in names:
-            rate = f"{name}_interval" if name in ("partition", "crash", "forge") else name
+            rate = f"{name}_interval" if name in ("partition", "crash", "forge", "pause") else name
             changes[rate] = 0
         return replace(self, **changes)
 
@@ -98,6 +101,7 @@ def weather(faults: Faults, random: Random) -> Faults:
         partition_interval=_interval(faults.partition_interval, partitions),
         down_range=(max(1, low // brevity), max(1, high // brevity)),
         forge_interval=_interval(faults.forge_interval, factor()),
+        pause_interval=_interval(faults.pause_interval, factor()),
         swarm=False,
     )
 
@@ -124,6 +128,7 @@ DEFAULT_FAULTS: Final = Faults(
     forge_interval=5,
     skew=0.1,
     swarm=True,
+    pause_interval=300,
 )
 """All faults on, more or less of each from run to run."""
 

@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 from accordant_runtime.contract import Effects, Message, Module, NodeId, Role
 from accordant_runtime.simulation.record import Record, Taken
-from accordant_runtime.step import Step
+from accordant_runtime.step import Step, Tick
 
 
 class Observer(Protocol):
@@ -16,6 +16,9 @@ class Observer(Protocol):
     For a crash, `code` is the node as it was before it; for a restart the new one. The
     messages of a step count as sent, and its outputs as told, by the step itself, whatever
     the network or a crash makes of them afterwards.
+
+    In a module with clocks, an observer that has a method `clocks(readings)` is given those of all
+    nodes in nanoseconds: once before `begin`, and then for each tick. It returns True to stop.
     """
 
     def begin(self, module: Module, cluster: Any, code: Mapping[NodeId, Role]) -> None:
@@ -83,6 +86,18 @@ class Witness:
         missed = getattr(self.observer, "missed", None)
         if missed is not None and missed(node, output):
             self.stopped = True
+
+    def clocks(self, readings: Mapping[NodeId, int]) -> None:
+        """Show the clocks, to an observer that wants to know."""
+        clocks = getattr(self.observer, "clocks", None)
+        if clocks is not None and clocks(readings):
+            self.stopped = True
+
+    def tick(self, time: int, tick: Tick) -> None:
+        """Show that time has passed."""
+        if self.recording:
+            self.records.append(Taken(time, tick, ()))
+        self.clocks(dict(tick.clocks))
 
     def record(self, time: int, step: Step, effects: Effects | None) -> None:
         """Write a step down, if the run is recorded."""

@@ -11,15 +11,15 @@ from dataclasses import dataclass
 from typing import Literal, TypeAlias, Union
 
 from accordant_runtime.contract import Message, NodeId
-from accordant_runtime.step import Step
+from accordant_runtime.step import Entry
 
 
 @dataclass(frozen=True, slots=True)
 class Taken:
-    """A step; `effects` is None where a handler's node ignored it. Times in microseconds."""
+    """A step or tick; `effects` is None where a handler's node ignored it. Times in microseconds."""
 
     time: int
-    step: Step
+    step: Entry
     effects: tuple[object, ...] | None
 
 
@@ -76,6 +76,6 @@ class Healed:
 Record: TypeAlias = Union[Taken, Lost, Duplicated, Delayed, Partitioned, Healed]
 
 
-def steps_of(records: Iterable[Record]) -> tuple[Step, ...]:
+def steps_of(records: Iterable[Record]) -> tuple[Entry, ...]:
     """Return the steps among the records: a schedule of the run."""
     return tuple(record.step for record in records if isinstance(record, Taken))

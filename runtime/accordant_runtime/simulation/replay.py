@@ -4,17 +4,21 @@ The network of a replay is the set of messages ever sent, as in the model: a mes
 delivered to its receiver as soon as it was sent, any number of times. Timers may fire whether
 or not they are armed, as the model allows and as a clock that went wrong would do. So every
 execution of the model is one of the code, and what a replay shows is the code's own doing.
+
+What a module declares restricts this, as in its model: `at most once` and `fifo` links deliver each
+copy once, the latter in order; clocks keep to their drift, and timers to their deadlines.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import assert_never
+from dataclasses import dataclass, replace
+from typing import TypeVar, assert_never
 
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.contract import (
+    NANOSECONDS,
     Arm,
     Disarm,
     Effects,
@@ -24,6 +28,8 @@ from accordant_runtime.contract import (
     Role,
     Send,
     Tell,
+    clock_drift,
+    if_idle,
     stopping,
     volatile_outputs,
 )
@@ -33,6 +39,8 @@ from accordant_runtime.membership import nodes
 from accordant_runtime.node import Node
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.byzantine import FaultyNodes
+from accordant_runtime.simulation.clocks import drift_obstacle
+from accordant_runtime.simulation.links import InFlight
 from accordant_runtime.simulation.network import Sent
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.simulation.record import Record, Taken
@@ -40,6 +48,7 @@ from accordant_runtime.step import (
     ASSERTION_ERRORS,
     Crash,
     Deliver,
+    Entry,
     FailedAssertion,
     Forge,
     Handled,
@@ -48,16 +57,19 @@ from accordant_runtime.step import (
     Restart,
     Start,
     Step,
+    Tick,
     Timeout,
     call,
     failed_assertion,
 )
 
+_S = TypeVar("_S", bound=Step)
+
 
 class ReplayError(AccordantError):
     """A step of a schedule is impossible; `index` counts from 0."""
 
-    def __init__(self, index: int, step: Step, reason: str) -> None:
+    def __init__(self, index: int, step: Entry, reason: str) -> None:
         self.index = index
         self.step = step
         self.reason = reason
@@ -77,14 +89,15 @@ class Told:
 class Replay:
     """What came of a replay.
 
-    `taken` are the steps that mattered: those that a handler did not ignore, and the last one
+    `taken` are the steps that mattered: ticks, those that a handler did not ignore or that
+    used up a message or a timer, and the last one
     if the observer stopped the replay there (`stopped`), or an `assert` of the code failed
     in it (`failed`), which ends the replay as well. `skipped` are the indices of the
     steps that were impossible, `ignored` of those that were ignored. In `records` times are
     indices of steps.
     """
 
-    taken: tuple[Step, ...]
+    taken: tuple[Entry, ...]
     skipped: tuple[int, ...]
     ignored: tuple[int, ...]
     stopped: bool
@@ -107,20 +120,26 @@ def replay(
     A step that is impossible (a message that was never sent, a step of a node that is down,
     a question without an answer) raises `ReplayError`, or is skipped if `skip_impossible`. With
     `adapt`, the latest message of the same kind between the two nodes takes the place of one that
-    was never sent; `taken` has the steps as they were taken.
+    was never sent; `taken` has the steps as they were taken. A step's `now` must be what its
+    node's clock reads, except with `skip_impossible`, which corrects it.
     """
     player = Player(module, schedule)
-    taken: list[Step] = []
+    taken: list[Entry] = []
     skipped: list[int] = []
     ignored: list[int] = []
     outputs: list[Told] = []
     records: list[Record] = []
+    clocks = getattr(observer, "clocks", lambda _: False)
+    if player.clocks:
+        clocks(dict(player.clocks))
     if observer is not None:
         observer.begin(module, schedule.cluster, player.code())
     stopped, failed = False, None
     volatile, missed = volatile_outputs(module), getattr(observer, "missed", None)
     latest = 0  # where the outputs of the previous step begin
     for index, step in enumerate(schedule.steps):
+        if not isinstance(step, Tick):
+            step = player.stamped(step, always=skip_impossible)
         reason = player.obstacle(step)
         if reason is not None and adapt and (other := player.alike(step)) is not None:
             step, reason = other, player.obstacle(other)
@@ -128,6 +147,13 @@ def replay(
             if not skip_impossible:
                 raise ReplayError(index, step, reason)
             skipped.append(index)
+            continue
+        if isinstance(step, Tick):
+            player.clocks.update(step.clocks)
+            taken.append(step)
+            records.append(Taken(index, step, ()))
+            if stopped := bool(clocks(dict(player.clocks))):
+                break
             continue
         if isinstance(step, Crash) and step.point == "after persist":
             lost = [t for t in player.told[latest:] if t[0] == step.node and type(t[1]) in volatile]
@@ -155,13 +181,14 @@ def replay(
             break
         if effects is None:
             ignored.append(index)
-        else:
+        matters = effects is not None or player.uses_up(step)
+        if matters:
             taken.append(step)
             outputs += [Told(index, *told) for told in player.told[len(outputs) :]]
         records.append(Taken(index, step, None if effects is None else tuple(effects)))
         if observer is not None and observer.after(step, player.nodes[step.node].code, effects):
             stopped = True
-            if effects is None:
+            if not matters:
                 taken.append(step)
             break
     if observer is not None:
@@ -193,7 +220,9 @@ class Player:
     """Nodes that take steps one by one, and the set of messages they ever sent.
 
     It is the `World` of these nodes. `told` are their outputs, in order, and `armed` the timers
-    that were armed at some time: in the model they fire whether or not they are.
+    that were armed at some time: in the model they fire whether or not they are. `clocks` are
+    the readings in nanoseconds, and `deadlines` the earliest `now` of each running timer; both are
+    empty unless the module has clocks.
     """
 
     def __init__(self, module: Module, schedule: Schedule) -> None:
@@ -206,6 +235,10 @@ class Player:
         }
         self._faults = FaultyNodes(module, schedule.cluster)
         self.sent = Sent()
+        self.in_flight = InFlight(module)
+        self._drift = clock_drift(module)
+        self.clocks = {node: schedule.clocks.get(node, 0) for node in self.nodes if self._drift}
+        self.deadlines: dict[tuple[NodeId, Message], int] = {}
         self.told: list[tuple[NodeId, Message]] = []
         self.armed: dict[tuple[NodeId, Message], None] = {}  # a set in order
 
@@ -213,9 +246,30 @@ class Player:
         """Return the code of every node, as it is or as it was before it crashed."""
         return {node.id: node.code for node in self.nodes.values()}
 
-    def obstacle(self, step: Step) -> str | None:
+    def stamped(self, step: _S, always: bool = False) -> _S:
+        """Return `step` with the `now` of its node, if it needs one and has none, or `always`."""
+        if self.clocks and isinstance(step, Handled) and (always or step.now is None):
+            return replace(step, now=self._now(step.node))
+        return step
+
+    def _now(self, node: NodeId) -> int:
+        return self.clocks[node] // NANOSECONDS
+
+    def uses_up(self, step: Step) -> bool:
+        """Whether a step consumes a message or a timer, even if the node ignores it."""
+        if isinstance(step, Deliver):
+            return self.in_flight.link(step.message).once
+        return isinstance(step, Timeout) and bool(self.clocks)
+
+    def obstacle(self, step: Entry) -> str | None:
         """Return why `step` is impossible now, None if it is possible."""
+        if isinstance(step, Tick):
+            if self._drift is None:
+                return "the spec declares no clocks"
+            return drift_obstacle(self._drift, self.clocks, self.clocks | dict(step.clocks))
         node = self.nodes[step.node]
+        if self.clocks and isinstance(step, Handled) and step.now != self._now(node.id):
+            return f"`now` is {step.now}, but the clock of {node.id} reads {self._now(node.id)}"
         match step:
             case Restart():
                 if node.role in self._stopping:
@@ -226,15 +280,24 @@ class Player:
             case Deliver(sender=sender, message=message):
                 if not self.sent.permits(step):
                     return f"{sender} never sent {show(message)} to {node.id}"
+                if (reason := self.in_flight.obstacle(step)) is not None:
+                    return reason
+            case Timeout(timer=timer) if self.clocks and node.up:
+                if (deadline := self.deadlines.get((node.id, timer))) is None:
+                    return f"{show(timer)} of {node.id} is not armed"
+                if self._now(node.id) < deadline:
+                    return f"{show(timer)} of {node.id} cannot fire before {deadline}"
             case Request() | Timeout() | Start() | Recover() | Crash():
                 pass
             case _:
                 assert_never(step)
         return None if node.up else f"{node.id} is down"
 
-    def alike(self, step: Step) -> Deliver | None:
+    def alike(self, step: Entry) -> Deliver | None:
         """Return `step` with the latest message of its kind that was sent, if there is one."""
-        return self.sent.alike(step) if isinstance(step, Deliver) else None
+        if not isinstance(step, Deliver):
+            return None
+        return (self.in_flight if self.uses_up(step) else self.sent).alike(step)
 
     def take(self, step: Step) -> Effects | None:
         """Take a possible step; return its effects, None if the handler ignored it."""
@@ -242,6 +305,7 @@ class Player:
         match step:
             case Crash():
                 node.crash()
+                self.deadlines = {k: due for k, due in self.deadlines.items() if k[0] != node.id}
                 return ()
             case Restart():
                 node.boot()
@@ -258,12 +322,17 @@ class Player:
         asked = self._questions.asked(effects)
         if asked is not None:
             raise Unanswered(node.id, asked[0])
+        if isinstance(step, Deliver):
+            self.in_flight.remove(step)
+        elif isinstance(step, Timeout):
+            self.deadlines.pop((node.id, step.timer), None)
         self._carry_out(node, effects or ())
         return effects
 
     def post(self, sender: NodeId, receiver: NodeId, message: Message) -> None:
         """Let a message be delivered from now on."""
         self.sent.add(sender, receiver, message)
+        self.in_flight.add(sender, receiver, message)
 
     # --- the world of the nodes ------------------------------------------------------------------
 
@@ -280,6 +349,9 @@ class Player:
     def arm(self, node: Node, effect: Arm) -> None:
         """Note that a timer was armed."""
         self.armed[node.id, effect.timer] = None
+        if self.clocks and not (if_idle(effect) and (node.id, effect.timer) in self.deadlines):
+            self.deadlines[node.id, effect.timer] = self._now(node.id) + effect.low
 
     def disarm(self, node: Node, effect: Disarm) -> None:
-        """Do nothing: a clock that went wrong would let the timer fire all the same."""
+        """Forget the deadline. Without clocks, the timer may fire all the same."""
+        self.deadlines.pop((node.id, effect.timer), None)

@@ -10,13 +10,14 @@ at once.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TypeAlias
 
+from accordant_runtime.contract import NANOSECONDS
 from accordant_runtime.schedule import Schedule
-from accordant_runtime.step import Step
+from accordant_runtime.step import Entry, Tick
 
-Attempt: TypeAlias = Callable[[Schedule], tuple[Step, ...] | None]
+Attempt: TypeAlias = Callable[[Schedule], tuple[Entry, ...] | None]
 """Runs a schedule, skipping what is impossible. If it fails in the way that is looked for,
 returns the steps that led there (at most those of the schedule), else None."""
 
@@ -48,11 +49,29 @@ def shrink(schedule: Schedule, attempt: Attempt, *, max_replays: int = 2000) -> 
     return Shrunk(schedule.with_steps(work.steps), max_replays - work.left, minimal)
 
 
+def shrink_clocks(shrunk: Shrunk, attempt: Attempt) -> Shrunk:
+    """Return `shrunk` with every clock starting at `now` 0 for which it still fails."""
+    schedule, replays = shrunk.schedule, shrunk.replays
+    for node, start in shrunk.schedule.clocks.items():
+        shift = {node: start - start % NANOSECONDS}
+        steps = tuple(
+            Tick(tuple((n, reading - shift.get(n, 0)) for n, reading in step.clocks))
+            if isinstance(step, Tick)
+            else step
+            for step in schedule.steps
+        )
+        shifted = replace(schedule, clocks={**schedule.clocks, node: start % NANOSECONDS})
+        replays += 1
+        if (failed := attempt(shifted.with_steps(steps))) is not None:
+            schedule = shifted.with_steps(failed)
+    return Shrunk(schedule, replays, shrunk.minimal)
+
+
 class _Shrinking:
     """The shortest steps so far that still fail; `left` is how many replays there may be."""
 
     def __init__(
-        self, schedule: Schedule, attempt: Attempt, steps: tuple[Step, ...], left: int
+        self, schedule: Schedule, attempt: Attempt, steps: tuple[Entry, ...], left: int
     ) -> None:
         self._schedule = schedule
         self._attempt = attempt
@@ -94,7 +113,7 @@ class _Shrinking:
                     return True
         return False
 
-    def _fails(self, steps: tuple[Step, ...]) -> bool:
+    def _fails(self, steps: tuple[Entry, ...]) -> bool:
         """Say whether fewer steps still fail, and keep them if they do."""
         self.left -= 1
         failed = self._attempt(self._schedule.with_steps(steps))

@@ -13,7 +13,7 @@ from typing import Any
 from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink
-from accordant_runtime.step import Request, Step
+from accordant_runtime.step import Entry, Request
 from accordant_runtime.types import (
     ClassShape,
     ListShape,
@@ -43,7 +43,7 @@ def shrink_collections(types: Types, shrunk: Shrunk, attempt: Attempt, max_repla
     return replace(again, replays=replays + again.replays)
 
 
-def _candidates(types: Types, schedule: Schedule) -> Iterator[tuple[Step, ...]]:
+def _candidates(types: Types, schedule: Schedule) -> Iterator[tuple[Entry, ...]]:
     steps = schedule.steps
     for index, step in enumerate(steps):
         if isinstance(step, Request):

@@ -13,7 +13,7 @@ from typing import Any
 
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink
-from accordant_runtime.step import Deliver, Forge, Request, Step, Timeout
+from accordant_runtime.step import Deliver, Entry, Forge, Request, Timeout
 from accordant_runtime.types import (
     ClassShape,
     IntegerShape,
@@ -96,7 +96,7 @@ class _Lowering:
             self.schedule = self.schedule.with_steps(failed)
         return failed is not None
 
-    def _rewritten(self, step: Any, rule: Callable[[int], int], inputs_only: bool = False) -> Step:
+    def _rewritten(self, step: Any, rule: Callable[[int], int], inputs_only: bool = False) -> Entry:
         """Return a step with `rule` applied to its integers."""
         changes: dict[str, Any] = {}
         name = _CONTENT.get(type(step))
@@ -105,7 +105,7 @@ class _Lowering:
             changes[name] = _mapped(self._types.of_class(type(content)), content, rule)
         if answers := getattr(step, "answers", ()):
             changes["answers"] = tuple((q, _mapped(self._answers[q], a, rule)) for q, a in answers)
-        rewritten: Step = replace(step, **changes)
+        rewritten: Entry = replace(step, **changes)
         return rewritten
 
 

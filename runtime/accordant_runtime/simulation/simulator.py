@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from heapq import heappop
 from random import Random
 from typing import Any, Final
@@ -25,15 +26,19 @@ from accordant_runtime.contract import (
     Module,
     NodeId,
     Role,
+    clock_drift,
     forgeable,
+    links,
     stopping,
     volatile_outputs,
 )
 from accordant_runtime.effects import ContractError, Interrupted, Questions, carrier
-from accordant_runtime.membership import nodes
+from accordant_runtime.membership import ClusterError, nodes
 from accordant_runtime.node import Node
 from accordant_runtime.schedule import Schedule, schedule_for
+from accordant_runtime.shared import check_shared
 from accordant_runtime.simulation.byzantine import Adversary
+from accordant_runtime.simulation.declared import DeclaredWorld
 from accordant_runtime.simulation.fault_injection import Mishaps
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults, weather
 from accordant_runtime.simulation.observer import Observer, Witness
@@ -179,6 +184,10 @@ class Simulation:
         self._clients = Random(f"{seed}:clients")
         self._answers = Random(f"{seed}:answers")
         self._skew = faults.skew
+        try:
+            check_shared(module, cluster)
+        except ValueError as error:
+            raise ClusterError(str(error)) from None
         self._constants = draw_constants(
             module, cluster, constants or {}, Random(f"{seed}:constants")
         )
@@ -187,7 +196,11 @@ class Simulation:
             for node, role in nodes(module, cluster).items()
         }
         self._witness = Witness(observer, record)
-        self._world = VirtualWorld(
+        make: Callable[..., VirtualWorld] = VirtualWorld
+        if links(module) or clock_drift(module) is not None:
+            timing = Random(f"{seed}:clocks")
+            make = partial(DeclaredWorld, module=module, cluster=cluster, timing=timing)
+        self._world = world = make(
             self._nodes,
             faults,
             self._network,
@@ -195,6 +208,9 @@ class Simulation:
             stores=stored_outputs,
             volatile=volatile_outputs(module),
         )
+        self._declared = world if isinstance(world, DeclaredWorld) else None
+        clocks = None if self._declared is None else self._declared.clocks
+        self._first_readings = {} if clocks is None else dict(clocks.readings)
         if forgeable(module):
             self._world.counts["forged"] = 0
         self._mishaps = Mishaps(
@@ -216,7 +232,8 @@ class Simulation:
         interrupted = carrier(self._module, Interrupted(world))
         ask_type = self._module.Ask
         heap, pop = world.heap, heappop
-        watching, observer = witness.watching, witness.observer
+        declared, observer = self._declared, witness.observer
+        watching = witness.watching or declared is not None
         end = (1 << 62) if duration is None else duration * 1000
         taken, ignored, idle = 0, 0, 0
         effects: Effects | None
@@ -227,6 +244,8 @@ class Simulation:
             if time > end or self._failed or witness.stopped or idle > _IDLE:
                 break
             world.now = time
+            if declared is not None and not self._admits(declared, event):
+                continue
             if kind > REQUEST:
                 step = self._own(kind, node)
                 if step is None or witness.stopped:
@@ -240,7 +259,7 @@ class Simulation:
                 if kind == TIMEOUT:
                     if not node.claim(content, about):
                         continue
-                elif kind == REQUEST:
+                elif kind == REQUEST and about is None:
                     self._schedule_request()
                 if not node.healthy:
                     mishaps.miss(node, content, about if kind == DELIVER else None)
@@ -277,6 +296,8 @@ class Simulation:
 
     def _begin(self) -> None:
         """Schedule what happens by itself: first starts, the first request, the first faults."""
+        if self._first_readings:
+            self._witness.clocks(dict(self._first_readings))
         if self._witness.observer is not None:
             code = {node.id: node.code for node in self._nodes.values()}
             self._witness.observer.begin(self._module, self._cluster, code)
@@ -299,7 +320,13 @@ class Simulation:
             outputs=tuple(world.outputs),
             faults=dict(world.counts),
             records=tuple(records),
-            schedule=schedule_for(self._module, self._cluster, steps_of(records), self._constants),
+            schedule=schedule_for(
+                self._module,
+                self._cluster,
+                steps_of(records),
+                self._constants,
+                self._first_readings,
+            ),
             nodes={node.id: node.code if node.up else None for node in self._nodes.values()},
             failed=self._failed,
         )
@@ -311,10 +338,24 @@ class Simulation:
         if kind == RESTART:
             node.boot()
             self._world.tell_again(node)
+            self._world.release()
             self._witness.after(self._world.now, Restart(node.id), node.code, ())
             return Recover(node.id)
         self._mishaps.happen(kind)
         return None
+
+    def _admits(self, world: DeclaredWorld, event: Event) -> bool:
+        """Whether links, clocks and pauses let an event happen now."""
+        _, _, kind, node, content, about = event
+        if not world.admits(event):
+            return False
+        if kind > REQUEST or (later := world.resumes(node)) is None:
+            return True
+        if kind == REQUEST and about is None:
+            self._schedule_request()  # the other clients do not wait
+            about = True
+        world.schedule(later, kind, node, content, about)
+        return False
 
     def _schedule_request(self) -> None:
         arrival = self._workload.next(self._clients)
@@ -330,6 +371,9 @@ class Simulation:
         `effects` are those of a step that has been taken, and asks something.
         """
         witness = self._witness
+        if self._declared is not None:
+            self._declared.consume(step)
+            step = self._declared.stamped(step)
         if witness.observer is not None:
             witness.observer.before(step, node.code)
         answers: dict[str, object] = {}
@@ -364,8 +408,10 @@ class Simulation:
         _, _, kind, node, content, about = event
         if not node.healthy or (kind == TIMEOUT and node.timers.get(content) != about):
             return False
-        observer = self._witness.observer
-        if observer is None or observer.permits(_handled(kind, node.id, content, about)):
+        observer, step = self._witness.observer, _handled(kind, node.id, content, about)
+        if self._declared is not None:
+            step = self._declared.stamped(step)
+        if observer is None or observer.permits(step):
             return False
         later = self._world.now + self._network.randrange(*_PUT_OFF)
         self._world.schedule(later, kind, node, content, about)

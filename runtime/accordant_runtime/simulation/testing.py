@@ -7,7 +7,7 @@ schedule that led there, which `accordant simulate --replay` runs again.
     TestPaxos = protocol_machine(module, make_cluster(module), model).TestCase
 
 It draws messages from all that were ever sent, so duplicates and old messages come as often
-as new ones. The simulator meets long, likely runs; this meets short, unlikely ones.
+as new ones, where the links allow it. With clocks it also lets time pass. The simulator meets long, likely runs; this meets short, unlikely ones.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from random import Random
 from typing import Any, ClassVar, assert_never
 
 from hypothesis import strategies as st
@@ -23,10 +24,12 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 from accordant_runtime.checking import Model, Monitor
 from accordant_runtime.checking.requests import Possible
 from accordant_runtime.contract import (
+    NANOSECONDS,
     Effects,
     Message,
     Module,
     NodeId,
+    clock_drift,
     forgeable,
     most_faulty,
     stopping,
@@ -34,10 +37,12 @@ from accordant_runtime.contract import (
 from accordant_runtime.draw import EXTREMES, boundaries
 from accordant_runtime.membership import by_role, nodes, parameters
 from accordant_runtime.schedule import Schedule, dumps, schedule_for
+from accordant_runtime.simulation.clocks import Thresholds
 from accordant_runtime.simulation.replay import Player, Unanswered
 from accordant_runtime.step import (
     Crash,
     Deliver,
+    Entry,
     Forge,
     Handled,
     Recover,
@@ -45,6 +50,7 @@ from accordant_runtime.step import (
     Restart,
     Start,
     Step,
+    Tick,
     Timeout,
 )
 from accordant_runtime.types import (
@@ -201,30 +207,62 @@ class ProtocolMachine(RuleBasedStateMachine):
         super().__init__()
         choices = self.choices
         self.player = _Network(choices.module, choices.schedule)
-        self.steps: list[Step] = []
+        self.steps: list[Entry] = []
+        self.schedule = choices.schedule
         self.monitor = None if choices.model is None else Monitor(choices.model)
-        if self.monitor is not None:
-            self.monitor.begin(choices.module, choices.schedule.cluster, self.player.code())
+        self.drift = clock_drift(choices.module)
+        self.thresholds = Thresholds(choices.module, choices.schedule.cluster)
 
     @initialize(data=st.data())
     def start(self, data: st.DataObject) -> None:
-        """Start every node."""
+        """Set the clocks, and start every node."""
+        clocks = self.player.clocks
+        clocks |= {node: data.draw(st.integers(0, 10**13), label="clock") for node in clocks}
+        self.schedule = replace(self.schedule, clocks=dict(clocks))
+        if self.monitor is not None:
+            if clocks:
+                self.monitor.clocks(dict(clocks))
+            self.monitor.begin(self.choices.module, self.schedule.cluster, self.player.code())
         for node in self.choices.nodes:
             self.take(Start(node), data)
 
     @precondition(lambda self: bool(self.player.pending))
     @rule(choice=CHOICES, data=st.data())
     def deliver(self, choice: int, data: st.DataObject) -> None:
-        """Deliver a message; it stays, and may come again."""
+        """Deliver a message; on a default link it stays, and may come again."""
         pending = self.player.pending
         sender, receiver, message = pending[choice % len(pending)]
-        self.take(Deliver(receiver, sender, message), data)
+        step = Deliver(receiver, sender, message)
+        if self.player.in_flight.link(message).order == "fifo":
+            step = self.player.alike(step) or step
+        if self.take(step, data) and self.player.uses_up(step):
+            pending.remove((sender, receiver, step.message))
 
     @precondition(lambda self: bool(self.player.pending))
     @rule(choice=CHOICES)
     def drop(self, choice: int) -> None:
-        """Lose a message: it will not be delivered any more."""
-        del self.player.pending[choice % len(self.player.pending)]
+        """Lose a message: it will not be delivered any more. Some links lose nothing."""
+        index = choice % len(self.player.pending)
+        if not self.player.in_flight.link(self.player.pending[index][2]).durable:
+            del self.player.pending[index]
+
+    @precondition(lambda self: self.drift is not None)
+    @rule(choice=CHOICES, data=st.data())
+    def tick(self, choice: int, data: st.DataObject) -> None:
+        """Let time pass, up to a deadline or threshold of a node; each clock is fast or slow."""
+        assert self.drift is not None
+        (numerator, denominator), player, random = self.drift, self.player, Random(choice)
+        node = self.choices.nodes[choice % len(self.choices.nodes)]
+        now = player.clocks[node] // NANOSECONDS
+        ahead = [due for (owner, _), due in player.deadlines.items() if owner == node and due > now]
+        ahead.append(self.thresholds.draw(player.nodes[node].code, now, random) or now + 1)
+        fast = data.draw(st.frozensets(st.sampled_from(self.choices.nodes)), label="fast")
+        rates = {n: denominator + (numerator if n in fast else -numerator) for n in player.clocks}
+        amount = -((player.clocks[node] - random.choice(ahead) * NANOSECONDS) // rates[node])
+        player.clocks |= {n: player.clocks[n] + amount * rate for n, rate in rates.items()}
+        self.steps.append(Tick(tuple(player.clocks.items())))
+        if self.monitor is not None and self.monitor.clocks(dict(player.clocks)):
+            self.fail(self.monitor)
 
     @precondition(lambda self: bool(self.player.armed))
     @rule(choice=CHOICES, data=st.data())
@@ -267,14 +305,15 @@ class ProtocolMachine(RuleBasedStateMachine):
         nodes, stopping = self.player.nodes, self.choices.stopping
         return [n for n in self.choices.nodes if not nodes[n].up and nodes[n].role not in stopping]
 
-    def take(self, step: Step, data: st.DataObject | None = None) -> None:
-        """Take a step if it is possible, drawing the answers it needs, and check it."""
+    def take(self, step: Step, data: st.DataObject | None = None) -> bool:
+        """Take and check a step, drawing the answers it needs; return whether it was possible."""
+        step = self.player.stamped(step)
         if self.player.obstacle(step) is not None:
-            return
+            return False
         code = self.player.nodes[step.node].code
         if self.monitor is not None:
             if not self.monitor.permits(step):
-                return  # the environment would not let it happen
+                return False  # the environment would not let it happen
             self.monitor.before(step, code)
         if isinstance(step, Crash | Restart | Forge):
             effects = self.player.take(step)
@@ -283,9 +322,13 @@ class ProtocolMachine(RuleBasedStateMachine):
         self.steps.append(step)
         code = self.player.nodes[step.node].code
         if self.monitor is not None and self.monitor.after(step, code, effects):
-            schedule = self.choices.schedule.with_steps(tuple(self.steps))
-            text = dumps(self.choices.module, schedule)
-            raise AssertionError(f"{self.monitor.violations[0]}\n{text}")
+            self.fail(self.monitor)
+        return True
+
+    def fail(self, monitor: Monitor) -> None:
+        """Raise the first violation, with the schedule that led to it."""
+        text = dumps(self.choices.module, self.schedule.with_steps(tuple(self.steps)))
+        raise AssertionError(f"{monitor.violations[0]}\n{text}")
 
     def answer(self, step: Handled, data: st.DataObject | None) -> tuple[Handled, Effects | None]:
         """Take a step, with answers drawn from `data`; return it with them."""

@@ -33,9 +33,14 @@ CRASH: Final = 5
 PARTITION: Final = 6
 HEAL: Final = 7
 FORGE: Final = 8
+PAUSE: Final = 9
+TICK: Final = 10
 
 Event: TypeAlias = tuple[int, int, int, Any, Any, Any]
-"""Time, number, kind, node, content, and the sender of a message or the number of a timer."""
+"""Time, number, kind, node, content, and the sender of a message or the number of a timer.
+
+For a request the last part is True if it has waited for a paused node.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +108,17 @@ class VirtualWorld:
     ) -> None:
         """Have something happen at that time."""
         heappush(self.heap, (time, self._ticket(), kind, node, content, about))
+
+    def post(self, arrival: int, sender: NodeId, receiver: Node, message: Message) -> None:
+        """Have a message arrive at that time."""
+        self.schedule(arrival, DELIVER, receiver, message, sender)
+
+    def retains(self, sender: NodeId, receiver: Node, message: Message) -> bool:
+        """Whether a message that cannot reach its receiver waits; not on default links."""
+        return False
+
+    def release(self) -> None:
+        """Learn that a node is up again, or that a partition is over."""
 
     def latency(self) -> int:
         """Draw how long a message travels."""
