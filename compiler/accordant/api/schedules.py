@@ -16,13 +16,16 @@ from typing import Any, assert_never, cast
 
 from accordant_runtime.checking.actions import field_shape, flat_shape
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import Module
-from accordant_runtime.schedule import Schedule, loads
+from accordant_runtime.contract import NANOSECONDS, Module
+from accordant_runtime.schedule import Schedule, encode_step, loads
+from accordant_runtime.shared import SHARED, shared_constants
+from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.simulation.replay import ReplayError, replay
 
 from accordant.finite.naming import set_rows
 from accordant.finite.rigid import constants as rigid_constants
 from accordant.finite.structure import Row, Structure, Value
+from accordant.model.clocks import Ticked
 from accordant.model.layout import (
     Flat,
     Leaf,
@@ -37,7 +40,7 @@ from accordant.model.layout import (
     Variant,
     leaves,
 )
-from accordant.model.sorts import ListSort, MapSort, OrderedSort, RoleSort, SetSort
+from accordant.model.sorts import ListSort, MapSort, OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.system import (
     Crashed,
     FieldParameters,
@@ -77,7 +80,10 @@ def schedule_of(model: Model, trace: Trace, module: Module) -> Schedule | None:
 def constants_of(
     model: Model, state: Structure, module: Module, members: Mapping[str, Sequence[str]]
 ) -> dict[str, dict[str, Json]]:
-    """Return the constants that a state gives to the nodes of each role, by node and name."""
+    """Return the constants that a state gives to the nodes of each role, by node and name.
+
+    The shared constants are under the key `SHARED`.
+    """
     naming = {
         (role.sort, node): name
         for role in model.roles
@@ -85,13 +91,27 @@ def constants_of(
         for node, name in zip(state.carriers[role.sort], members[role.sort.name], strict=True)
     }
     converter = _Converter(model, Trace((state,), ()), module, naming)
-    return dict(converter.constants(state))
+    shared = converter.shared(state)
+    return dict(converter.constants(state)) | ({SHARED: shared} if shared else {})
 
 
 def _namings(model: Model, start: Structure) -> Iterator[dict[tuple[Sort, Value], str]]:
-    """Yield the ways to name nodes: those that own ordered values in every order."""
-    owners = {owner.result for owner in model.owners.values()}
+    """Yield the ways to name nodes: those that own ordered values in every order.
+
+    The same goes for the nodes and opaque values of a loop that sends on a fifo link, because the
+    code iterates a set in the order of their names.
+    """
+    iterated = {
+        pending.symbol.arguments[column]
+        for link in model.links
+        if link.order == "fifo"
+        for pending in link.pending
+        for loop in pending.loops
+        for column in loop.columns
+    }
+    owners = {owner.result for owner in model.owners.values()} | iterated
     roles = [declaration.sort for declaration in model.sorts_of(RoleSort)]
+    roles += [d.sort for d in model.sorts_of(OpaqueSort) if d.sort in iterated]
     orders = [
         permutations(start.carriers[role]) if role in owners else [start.carriers[role]]
         for role in roles
@@ -168,13 +188,22 @@ class _Converter:
         steps: list[Json] = []
         skipped: set[int] = set()  # the code ignores these, and so does the model
         schedule = self._schedule(steps)
+        passed = 0
         for step, after in zip(self.trace.steps, self.trace.states[1:], strict=True):
+            if isinstance(trigger := step.action.trigger, Ticked):
+                passed += cast("int", step.arguments[trigger.amount])
+                steps.append({"step": "tick", "clocks": self._clocks(after, passed)})
+                schedule = self._schedule(steps)
+                continue
             steps.extend(self._step(step))
             schedule = self._schedule(steps)
             try:
                 result = replay(self.module, schedule)
             except ReplayError as error:
                 raise _DifferentChoice(str(error)) from None
+            if self.model.clocks is not None:  # the replay has filled in `now`
+                schedule = schedule.with_steps(steps_of(result.records))
+                steps = [encode_step(self.codec, taken) for taken in schedule.steps]
             if result.failed is not None:
                 return schedule
             if step.action.skips:
@@ -196,15 +225,45 @@ class _Converter:
             for role in self.model.roles
             if role.sort is not None
         }
-        header = {
+        header: dict[str, Json] = {
             "protocol": self.module.PROTOCOL,
             "spec_sha256": self.module.SPEC_SHA256,
             "cluster": {role: sorted(names) for role, names in totals.items()},
             "parameters": dict(self.trace.parameters),
             "constants": dict(self.constants(start)),
+            "shared": self.shared(start),
             "steps": list(steps),
         }
+        if self.model.clocks is not None:
+            header["clocks"] = self._clocks(start, 0)
         return loads(self.module, json.dumps(header))
+
+    def _clocks(self, state: Structure, passed: int) -> dict[str, int]:
+        """Return the readings in nanoseconds. A clock that the model lacks shows real time."""
+        layout, readings = self.model.clocks, {}
+        assert layout is not None
+        for role in self.model.roles:
+            assert role.sort is not None
+            clock = layout.clock_of(role.sort)
+            for node in state.carriers[role.sort]:
+                exact = None if clock is None else cast("int", value_at(clock, (node,), state))
+                reading = passed if exact is None else exact * NANOSECONDS // layout.units
+                readings[self._value(role.sort, node)] = reading
+        return readings
+
+    def shared(self, start: Structure) -> dict[str, Json]:
+        """Return the shared constants, by name."""
+        constants, found = shared_constants(self.module), {}
+        for variable in self.model.ghosts:
+            if variable.kind == "const":
+                data = self._constant(variable.stored, (), start)
+                if arity := len(constants[variable.name].arguments):
+                    entries = [([key], value) for key, value in data]
+                    for _ in range(arity - 1):
+                        entries = [([*keys, k], v) for keys, inner in entries for k, v in inner]
+                    data = {"entries": [[k if arity > 1 else k[0], v] for k, v in entries]}
+                found[variable.name] = data
+        return found
 
     def constants(self, start: Structure) -> Iterator[tuple[str, dict[str, Json]]]:
         """Yield the constants of each node that has some, by name."""
@@ -289,6 +348,8 @@ class _Converter:
                     to = self._value(role, each)
                     yield {"step": "forge", "node": node, "to": to, "message": message}
                 return
+            case Ticked():
+                raise AssertionError("a tick is not a step of a node")
             case _:
                 assert_never(action.trigger)
         answers = {

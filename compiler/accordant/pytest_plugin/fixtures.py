@@ -54,8 +54,8 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> SpecFile |
 class Runner(Protocol):
     """Runs a body on a cluster of `module`; `options` are those of both kinds of cluster.
 
-    They are `nodes`, `answers` and `constants`, as `Cluster` has them. With `check`, what the nodes
-    do is held to the model of the module's spec, if the spec is where the module says.
+    They are `nodes`, `answers`, `constants` and `shared`, as in `Cluster`. With `check`, what the
+    nodes do is held to the model of the module's spec, if the spec is where the module says.
     """
 
     def __call__(

@@ -4,6 +4,9 @@ Nothing happens but while the test waits: `request`, `until` and `sleep` take ev
 as they come in virtual time. Equal seeds and equal calls give equal runs. Messages are late by
 chance, and lost where a partition or a crash loses them; further faults are those of
 `simulator.py`, which is made for many runs and not to be driven.
+
+On fifo and reliable links, messages wait out partitions and crashes. Clocks start and drift as the
+seed decides.
 """
 
 from __future__ import annotations
@@ -28,9 +31,11 @@ from accordant_runtime.contract import (
     Arm,
     Effects,
     Message,
+    Module,
     NodeId,
     Send,
     Tell,
+    clock_drift,
     if_idle,
     pausing,
     stopping,
@@ -44,7 +49,9 @@ from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.membership import nodes as members_of
 from accordant_runtime.node import Node
 from accordant_runtime.schedule import encode_step
+from accordant_runtime.simulation.clocks import Clocks
 from accordant_runtime.simulation.faults import Latency
+from accordant_runtime.simulation.links import InFlight
 from accordant_runtime.simulation.network import TABLE_SIZE, latency_table
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.step import (
@@ -76,8 +83,8 @@ class Judge(Observer, Protocol):
 class SimulatedCluster:
     """A `Driver` of simulated nodes; `nodes`, `answers` and `constants` are as for `Cluster`.
 
-    `observer` watches every step: a `Monitor` compares them with the model. What it finds is raised
-    as `Violated`.
+    So is `shared`. `observer` watches every step: a `Monitor` compares them with the model. What it
+    finds is raised as `Violated`.
     """
 
     def __init__(
@@ -90,10 +97,11 @@ class SimulatedCluster:
         constants: Mapping[str, Mapping[str, object]] | None = None,
         latency: Latency | None = None,
         observer: Judge | None = None,
+        shared: Mapping[str, object] | None = None,
     ) -> None:
         try:
             self.module = load(module)
-            self._cluster = make_cluster(self.module, sizes(self.module, nodes))
+            self._cluster = make_cluster(self.module, sizes(self.module, nodes), shared)
             self._roles = roles = members_of(self.module, self._cluster)
             given = constants_by_node(self.module, roles, constants or {})
             self._constants = {
@@ -101,15 +109,17 @@ class SimulatedCluster:
             }
             require_assumptions(self.module, self._cluster, self._constants)
             self._codec = Codec(self.module)
-            shared = self._decoded(answers or {})
+            decoded = self._decoded(answers or {})
         except (LoadError, ClusterError, ConfigError, RequestError) as error:
             raise ClusterFailure(str(error)) from None
-        self._world = _World(Random(seed), latency or Latency())
+        self._world = _World(self.module, Random(seed), latency or Latency())
+        if (drift := clock_drift(self.module)) is not None:
+            self._world.clocks = Clocks(roles, drift, Random(f"{seed}:clocks"))
         self._observer = observer
         self._requests = Requests(self.module, roles)
         self._questions = Questions(self.module)
         self._carry_out = carrier(self.module, self._world)
-        self._answers = {id: dict(shared) for id in roles}
+        self._answers = {id: dict(decoded) for id in roles}
         self._nodes = self._world.nodes
 
     async def __aenter__(self) -> SimulatedCluster:
@@ -117,6 +127,8 @@ class SimulatedCluster:
             self._nodes[id] = Node(self.module, self._cluster, id, role, self._constants[id])
         if self._observer is not None:
             code = {node.id: node.code for node in self._nodes.values()}
+            if self._world.clocks is not None:
+                self._show_clocks(self._world.clocks)
             self._observer.begin(self.module, self._cluster, code)
             self._judge()
         for id in self._roles:
@@ -181,6 +193,7 @@ class SimulatedCluster:
         """Start a node; one that is up is crashed before."""
         await self.kill(node)
         member = self._nodes[node]
+        self._world.release()
         if member.role in pausing(self.module):
             member.up = True
             return
@@ -202,6 +215,7 @@ class SimulatedCluster:
         """Undo all partitions; see `Driver`."""
         for member in self._nodes.values():
             member.side = 0
+        self._world.release()
 
     async def until(self, condition: Callable[[], object], seconds: float = 30.0) -> None:
         """Run until the condition holds; see `Driver`."""
@@ -239,27 +253,54 @@ class SimulatedCluster:
         """Let the next thing happen that does before `end`; if nothing does, it is `end`."""
         world = self._world
         if not world.heap or world.heap[0][0] > end:
-            world.time = end
+            self._advance(end)
             return False
-        world.time, number, step = heappop(world.heap)
+        time, number, step = heappop(world.heap)
+        self._advance(time)
         node = self._nodes[step.node]
+        if isinstance(step, Deliver) and (link := world.in_flight.link(step.message)).durable:
+            if not node.up or self._nodes[step.sender].side != node.side:
+                world.waiting.append(step)
+                return True
+            if link.order == "fifo":  # whichever message arrives, the link's head is next
+                step = world.in_flight.alike(step) or step
         timer = step.timer if isinstance(step, Timeout) else None
         if not node.up and timer is not None and node.timers.get(timer) == number:
             node.timers[timer] = world.push(world.time + _PUT_OFF, step)  # it has paused
             return True
         if not node.up or (timer is not None and not node.claim(timer, number)):
             return True
-        if self._observer is not None and not self._observer.permits(step):
-            later = world.push(world.time + _PUT_OFF, step)
+        wait = world.remaining(step)
+        if (
+            not wait
+            and self._observer is not None
+            and not self._observer.permits(world.stamped(step))
+        ):
+            wait = _PUT_OFF
+        if wait:
+            later = world.push(world.time + wait, step)
             if timer is not None:
                 node.timers[timer] = later
             return True
         self._step(step)
         return True
 
+    def _advance(self, time: int) -> None:
+        """Let virtual time pass, and the clocks with it."""
+        self._world.time, clocks = time, self._world.clocks
+        if clocks is not None and clocks.advance(time) is not None:
+            self._show_clocks(clocks)
+
+    def _show_clocks(self, clocks: Clocks) -> None:
+        show = getattr(self._observer, "clocks", None)
+        if show is not None and show(dict(clocks.readings)):
+            self._judge(f"\nthe clocks read {json.dumps(clocks.readings)} ns")
+
     def _step(self, step: Handled) -> Effects | None:
         """Take a step with the answers that it needs, and carry out its effects."""
-        node = self._nodes[step.node]
+        node, step = self._nodes[step.node], self._world.stamped(step)
+        if isinstance(step, Deliver):
+            self._world.in_flight.remove(step)
         if self._observer is not None:
             self._observer.before(step, node.code)
 
@@ -289,13 +330,18 @@ class _World:
     """What the simulated nodes act on: a network, an application and clocks in virtual time.
 
     `time` is in microseconds. `heap` has what will happen, each with a number of its own.
+    `waiting` are the messages on durable links that could not reach their receivers.
     """
 
-    def __init__(self, random: Random, latency: Latency) -> None:
+    def __init__(self, module: Module, random: Random, latency: Latency) -> None:
         self.nodes: dict[NodeId, Node] = {}
         self.heap: list[tuple[int, int, Handled]] = []
         self.outputs: list[Told] = []
         self.time = 0
+        self.in_flight = InFlight(module)
+        self.waiting: list[Deliver] = []
+        self.clocks: Clocks | None = None
+        self._deadlines: dict[tuple[NodeId, Message], int] = {}
         self._random = random
         self._latencies = latency_table(latency)
         self._ticket = count().__next__
@@ -306,11 +352,31 @@ class _World:
         heappush(self.heap, (time, number, step))
         return number
 
+    def release(self) -> None:
+        """Retransmit the waiting messages."""
+        for step in self.waiting:
+            self.push(self.time + self._latencies[self._random.randrange(TABLE_SIZE)], step)
+        self.waiting.clear()
+
+    def stamped(self, step: Handled) -> Handled:
+        """Return a step with its `now`, if there are clocks."""
+        return step if self.clocks is None else self.clocks.stamped(step)
+
+    def remaining(self, step: Handled) -> int:
+        """Return how long a timeout must still wait for its node's clock; 0 for other steps."""
+        if self.clocks is None or not isinstance(step, Timeout):
+            return 0
+        deadline = self._deadlines[step.node, step.timer]
+        early = self.clocks.readings[step.node] < deadline
+        return self.clocks.until(step.node, deadline) if early else 0
+
     persist = staticmethod(Node.persist)
 
     def send(self, node: Node, effect: Send) -> None:
         """Have a message arrive later, unless a partition is between the nodes."""
-        if self.nodes[effect.receiver].side == node.side:
+        durable = self.in_flight.link(effect.message).durable
+        if durable or self.nodes[effect.receiver].side == node.side:
+            self.in_flight.add(node.id, effect.receiver, effect.message)
             late = self._latencies[self._random.randrange(TABLE_SIZE)]
             self.push(self.time + late, Deliver(effect.receiver, node.id, effect.message))
 
@@ -322,8 +388,13 @@ class _World:
         """Have a timer fire later."""
         if if_idle(effect) and effect.timer in node.timers:
             return
-        delay = effect.low + (effect.high - effect.low) * self._random.random()
-        due = self.time + int(delay * 1000)
+        if self.clocks is None:
+            delay = effect.low + (effect.high - effect.low) * self._random.random()
+            due = self.time + int(delay * 1000)
+        else:
+            deadline = self.clocks.deadline(node.id, effect)
+            self._deadlines[node.id, effect.timer] = deadline
+            due = self.time + self.clocks.until(node.id, deadline)
         node.timers[effect.timer] = self.push(due, Timeout(node.id, effect.timer))
 
     disarm = staticmethod(Node.disarm)

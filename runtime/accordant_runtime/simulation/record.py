@@ -16,7 +16,7 @@ from accordant_runtime.step import Entry
 
 @dataclass(frozen=True, slots=True)
 class Taken:
-    """A step or tick; `effects` is None where a handler's node ignored it. Times in microseconds."""
+    """A step or tick; `effects` is None where the node ignored it. Times in microseconds."""
 
     time: int
     step: Entry

@@ -7,7 +7,8 @@ schedule that led there, which `accordant simulate --replay` runs again.
     TestPaxos = protocol_machine(module, make_cluster(module), model).TestCase
 
 It draws messages from all that were ever sent, so duplicates and old messages come as often
-as new ones, where the links allow it. With clocks it also lets time pass. The simulator meets long, likely runs; this meets short, unlikely ones.
+as new ones, where the links allow it. With clocks it also lets time pass. The simulator
+meets long, likely runs; this meets short, unlikely ones.
 """
 
 from __future__ import annotations

@@ -10,6 +10,7 @@ from accordant_runtime.checking.coverage import handlers
 from accordant_runtime.contract import Module
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.replay import replay
+from accordant_runtime.step import Tick
 
 from accordant.frontend import Compiled
 from accordant.model.system import Model
@@ -212,6 +213,7 @@ def run_again(
     result = replay(module, schedule, Watched(monitor, diary))
     if result.failed is not None:  # an `assert` ends a step before anybody is told of it
         step = result.taken[-1]
+        assert not isinstance(step, Tick)
         code = result.nodes[step.node]
         assert code is not None
         diary.after(step, code, ())

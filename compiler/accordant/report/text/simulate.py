@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from accordant_runtime.checking import Violation
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import Module
+from accordant_runtime.contract import NANOSECONDS, Module, links
 from accordant_runtime.schedule import Schedule, encode_step
+from accordant_runtime.shared import encode_shared
 from accordant_runtime.simulation.campaign import CampaignResult, Failure
 from accordant_runtime.simulation.replay import Replay
-from accordant_runtime.step import Deliver
+from accordant_runtime.step import Deliver, Tick
 
 from accordant.model.system import Model
 from accordant.report.text.plurals import plural
@@ -96,18 +97,32 @@ def replay_lines(
 
 
 def _numbered(module: Module, schedule: Schedule) -> Iterator[str]:
+    if shared := encode_shared(module, schedule.cluster):
+        yield f"       shared constants: {json.dumps(shared)}"
+    if schedule.clocks:
+        yield f"       clocks start at {_readings(schedule.clocks.items())}"
     for number, line in enumerate(step_lines(module, schedule), 1):
         yield f"  {number:3}. {line}"
+
+
+def _readings(clocks: Iterable[tuple[str, int]]) -> str:
+    """Return clock readings in milliseconds, cut off after three decimals."""
+    return ", ".join(
+        f"{n} {ns // NANOSECONDS}.{ns % NANOSECONDS // 1000:03} ms" for n, ns in clocks
+    )
 
 
 def step_lines(module: Module, schedule: Schedule) -> list[str]:
     """Return each step as JSON, as in the file of a schedule, with repeated deliveries marked."""
     codec = Codec(module)
     first: dict[object, int] = {}
+    once = {class_ for class_, link in links(module).items() if link.once}
     lines = []
     for number, step in enumerate(schedule.steps, 1):
         line = json.dumps(encode_step(codec, step))
-        if isinstance(step, Deliver):
+        if isinstance(step, Tick):
+            line = f"time passes until {_readings(step.clocks)}"
+        elif isinstance(step, Deliver) and type(step.message) not in once:
             earliest = first.setdefault((step.sender, step.node, step.message), number)
             if earliest != number:
                 line += f" (duplicate of step {earliest})"
