@@ -251,3 +251,20 @@ def test_what_holds_is_remembered(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     first = decide(model, model.eventualities[0], 60.0, cache)
     monkeypatch.setattr(eventual._LeadsTo, "verdict", None)
     assert decide(model, model.eventualities[0], 60.0, Cache(tmp_path)) == first
+
+
+def test_a_timeout_whose_handler_asks_is_not_ignored() -> None:
+    model = model_of("""protocol Asking
+ask fine: bool
+role Node single never crashes:
+    answer: bool = false
+    done: bool = false
+    timer once
+    on start: arm once
+    on timeout once:
+        let given = ask fine
+        answer := given
+        done := true
+eventually ends: true leads to Node.done
+""")
+    assert isinstance(decide(model, model.eventualities[0], 60).verdict, Possible)

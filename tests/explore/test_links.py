@@ -262,3 +262,27 @@ safety few: Node.turns < 4
     result = accordant.explore(spec, size="link=3,int=2")
     assert result.violated == "few"
     assert len(result.data["execution"]["steps"]) == 5
+
+
+@pytest.mark.parametrize("network", ["at most once", "reliable", "reliable fifo"])
+def test_a_livelock_is_found_on_links(network: str) -> None:
+    verdict = leads_to(f"""protocol Rounds
+network {network}
+ordered Round
+message Try(round: Round)
+role Node single never crashes:
+    round: Round
+    done: bool = false
+    timer again
+    on start: arm again
+    on timeout again:
+        pick fresh in Round where fresh > round
+        round := fresh
+        send Try(fresh) to self
+        arm again
+    on Try(tried) when tried = round: done := true
+eventually ends: true leads to Node.done
+""")
+    assert isinstance(verdict, Reachable)
+    assert verdict.endless is not None
+    assert verdict.endless.raised == ("Round",)

@@ -9,9 +9,9 @@ from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
 
-from accordant.model.forms import numbered, rename
+from accordant.model.forms import numbered, rebuild, rename
 from accordant.model.links import Pending
-from accordant.model.pending import POSITIONS, earlier_position, same_row
+from accordant.model.pending import POSITIONS, earlier_position, in_flight, same_row
 from accordant.model.system import Action, Model, Received, Update
 from accordant.model.term import (
     Apply,
@@ -73,14 +73,49 @@ def blocked(model: Model, action: Action) -> Action:
 
 
 def compacted(model: Model) -> Model:
-    """Return the model in which the messages on a fifo link move up as its head is delivered.
+    """Return a model with the same executions, up to positions, that is cheaper to search.
 
-    Otherwise positions are reused only once a link is empty, and a long stream fills any link.
+    The messages on a fifo link move up as its head is delivered. Otherwise positions are reused
+    only once a link is empty, and a long stream fills any link. Nor does a step check that a
+    pending message was sent, as it always was: so the history can stay out of the states.
     """
-    fifo = [pending for link in model.links if link.order == "fifo" for pending in link.pending]
-    if not fifo:
+    if model.positions is None:
         return model
-    return replace(model, actions=tuple(_moving_up(action, fifo) for action in model.actions))
+    fifo = [pending for link in model.links if link.order == "fifo" for pending in link.pending]
+    actions = (_moving_up(_trusting(model, action), fifo) for action in model.actions)
+    return replace(model, actions=tuple(actions))
+
+
+def _trusting(model: Model, action: Action) -> Action:
+    relations = {one.symbol: one for link in model.links for one in link.pending}
+
+    def plain(term: Term) -> Term:
+        term = rebuild(term, plain)
+        implied = {
+            conjuncts(in_flight(relations[part.symbol], part.arguments))[-1]
+            for part in conjuncts(term)
+            if isinstance(part, Apply) and part.symbol in relations
+        }
+        return conjunction(c for c in conjuncts(term) if c not in implied) if implied else term
+
+    message = action.trigger.message if isinstance(action.trigger, Received) else None
+    linked = any(one.symbol.declared == message for one in relations.values())
+    histories = {
+        h.symbol for m in model.messages if linked and m.name == message for h in m.histories
+    }
+
+    def is_receipt(part: Term) -> bool:
+        read = {symbol for symbol in symbols_of(part) if symbol.mutable}
+        return bool(read) and read <= histories and part not in conjuncts(action.assumption)
+
+    first = next(filter(is_receipt, conjuncts(action.guard)), None)
+    return replace(
+        action,
+        guard=conjunction(plain(part) for part in conjuncts(action.guard) if part != first),
+        above=conjunction(map(plain, conjuncts(action.above))),
+        assumption=conjunction(map(plain, conjuncts(action.assumption))),
+        updates=tuple(replace(update, value=plain(update.value)) for update in action.updates),
+    )
 
 
 def _moving_up(action: Action, fifo: Sequence[Pending]) -> Action:

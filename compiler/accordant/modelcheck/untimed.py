@@ -204,4 +204,7 @@ class Retiming:
         if endless is not None:
             endless = replace(endless, since=places[endless.since], again=places[endless.again])
         trace = replace(other.trace, states=tuple(self.states), steps=tuple(self._steps))
-        return replace(other, trace=trace, endless=endless)
+        bound = other.bound
+        if bound and endless is None and len(self._steps) > len(other.trace.steps):
+            bound += ", not counting ticks"
+        return replace(other, trace=trace, bound=bound, endless=endless)

@@ -25,6 +25,7 @@ from itertools import product
 from msgspec.structs import replace
 
 from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.links import placement
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
 from accordant.finite.ticks import linear_forms
@@ -139,8 +140,14 @@ class Expiries:
         shared = action.definitions.items()
         definitions = {v: t for v, t in shared if v.sort == INT and not _branches(t)}
 
+        placing = placement(self._original, action)
+
+        def part(term: Term) -> Term:  # what decides a send is in the update of its history too
+            replaced = self._replaced(term, definitions)
+            return _at_zero(replaced) if term in placing else replaced
+
         def new(term: Term) -> Term:
-            return self._replaced(term, definitions)
+            return conjunction(map(part, conjuncts(term))) if term.sort == BOOL else part(term)
 
         def updated(updates: tuple[Update, ...]) -> tuple[Update, ...]:
             values = ((u, new(u.value)) for u in updates)
@@ -303,10 +310,14 @@ def _fills(term: Term, columns: tuple[Var, ...]) -> bool:
     return any(side.sort == INT and side in columns for side in sides)
 
 
+def _at_zero(term: Term) -> Term:
+    return forms.transform(term, lambda atom: ZERO if is_clock(atom) else atom)
+
+
 def _sending_zero(term: Term, columns: tuple[Var, ...]) -> Term:
     """Return the update of a history in which the clocks in the fields stand at zero."""
     if _fills(term, columns):
-        return forms.transform(term, lambda atom: ZERO if is_clock(atom) else atom)
+        return _at_zero(term)
     return forms.rebuild(term, lambda child: _sending_zero(child, columns))
 
 
