@@ -250,6 +250,7 @@ def test_a_poll_of_the_clock_must_be_repeated() -> None:
     assert handlers(model, verdict) == ["on_request_set", "tick", "on_timeout_bell", "tick"]
 
 
+@pytest.mark.slow
 def test_a_failure_detector_suspects_a_node_that_has_stopped() -> None:
     premise = "forall w: Worker: w is down and w in Monitor.known"
     model = model_of(f"{DETECTOR}eventually complete: {premise} leads to w in Monitor.suspected\n")
