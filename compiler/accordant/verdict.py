@@ -17,6 +17,7 @@ from accordant.model.system import (
     Action,
     Axiom,
     Eventuality,
+    Linearizability,
     Model,
     Possibility,
     Property,
@@ -273,6 +274,28 @@ class EventualityResult(Struct, frozen=True):
         return _seen(self.verdict)
 
 
+class LinearizabilityResult(Struct, frozen=True):
+    """The verdict on a `linearizable`: that of model checking, or None if its marks prove it.
+
+    `marks` is the result on their obligation, if the spec has any.
+    """
+
+    claim: Linearizability
+    verdict: Union[Possible, Reachable, Unknown, None]
+    marks: PropertyResult | None = None
+
+    @property
+    def status(self) -> Literal["proved", "holds", "refuted", "unknown"]:
+        """The verdict in a word: `proved` for any size, or `holds` in some instances."""
+        return "proved" if self.verdict is None else _seen(self.verdict)
+
+    @property
+    def misplaced(self) -> Reachable | None:
+        """An execution that violates the marks, unless the claim itself is refuted."""
+        found = None if self.marks is None or self.status == "refuted" else self.marks.execution
+        return found if isinstance(found, Reachable) else None
+
+
 def _seen(verdict: Union[Possible, Reachable, Unknown]) -> Literal["holds", "refuted", "unknown"]:
     match verdict:
         case Possible():
@@ -313,7 +336,12 @@ class ScenarioResult(Struct, frozen=True):
 
 
 Result: TypeAlias = Union[
-    FactResult, PropertyResult, PossibilityResult, EventualityResult, ScenarioResult
+    FactResult,
+    PropertyResult,
+    LinearizabilityResult,
+    PossibilityResult,
+    EventualityResult,
+    ScenarioResult,
 ]
 """The verdict on something that a spec claims."""
 
@@ -396,6 +424,7 @@ class Report(Struct, frozen=True):
     inferred: Inferred = Inferred()
     profile: Profile | None = None  # if it was asked for
     eventualities: tuple[EventualityResult, ...] = ()
+    linearizabilities: tuple[LinearizabilityResult, ...] = ()
 
     @property
     def in_instances(self) -> tuple[PossibilityResult | EventualityResult, ...]:
@@ -406,12 +435,13 @@ class Report(Struct, frozen=True):
     def results(self) -> tuple[Result, ...]:
         """The verdicts on all that the spec itself claims, in the order in which they are told."""
         own = (r for r in self.properties if r.property.name not in self.inferred.names)
-        return (*self.facts, *own, *self.in_instances, *self.scenarios)
+        return (*self.facts, *own, *self.linearizabilities, *self.in_instances, *self.scenarios)
 
     @property
     def rests_on(self) -> tuple[Span, ...]:
         """The places of what the environment has to see to, for what is proved to hold."""
-        found = (span for result in self.properties for span in result.rests_on)
+        marks = (result.marks for result in self.linearizabilities if result.marks is not None)
+        found = (span for result in (*self.properties, *marks) for span in result.rests_on)
         return tuple(sorted(dict.fromkeys(found), key=lambda span: (span.line, span.column)))
 
     @property
@@ -419,6 +449,7 @@ class Report(Struct, frozen=True):
         """The executions that refute something, those of properties first."""
         found = (
             *(result.execution for result in self.properties),
+            *(result.verdict for result in self.linearizabilities),
             *(result.verdict for result in self.in_instances),
         )
         return tuple(execution for execution in found if isinstance(execution, Reachable))
@@ -439,6 +470,7 @@ class Report(Struct, frozen=True):
         """
         statuses = [
             *(result.status for result in self.properties),
+            *(result.status for result in self.linearizabilities),
             *(result.status for result in self.in_instances),
             *(result.status for result in self.scenarios),
         ]
@@ -473,10 +505,16 @@ class Report(Struct, frozen=True):
         if self.given:
             return "kept"
         # Without claims, the only results are about the padding of variants.
-        claimed = self.model.properties or any(action.assertions for action in self.model.actions)
-        if self.properties or (results and claimed) or any(r.kind == "fact" for r in self.facts):
+        hidden = {p for claim in self.model.linearizabilities for p in (claim.marks, claim.lemma)}
+        asserts = any(action.assertions for action in self.model.actions)
+        claimed = asserts or not hidden.issuperset(self.model.properties)
+        if (
+            "proved" in statuses
+            or (results and claimed)
+            or any(r.kind == "fact" for r in self.facts)
+        ):
             return "proved"
-        return "as expected" if self.scenarios or self.in_instances else "nothing claimed"
+        return "as expected" if statuses else "nothing claimed"
 
 
 def report_so_far(model: Model, results: Sequence[Result]) -> Report:
@@ -493,4 +531,5 @@ def report_so_far(model: Model, results: Sequence[Result]) -> Report:
         possibilities=tuple(r for r in results if isinstance(r, PossibilityResult)),
         eventualities=tuple(r for r in results if isinstance(r, EventualityResult)),
         scenarios=tuple(r for r in results if isinstance(r, ScenarioResult)),
+        linearizabilities=tuple(r for r in results if isinstance(r, LinearizabilityResult)),
     )

@@ -14,6 +14,7 @@ from accordant import library
 from accordant.api import calls
 from accordant.api.calls import Call, Callback, PathLike
 from accordant.api.executions import save_executions as save
+from accordant.api.operations import with_operations
 from accordant.api.result import Result, Views, Warnings, joined
 from accordant.api.verdicts import Execution
 from accordant.cache import default_directory
@@ -103,6 +104,7 @@ def explore(
     with calls.calling(progress) as call:
         one = compile_within(calls.path_of("spec", spec, library.spec), time)
         call.begin(one.model.name, Warnings.of(one.warnings))
+        one, size, operations = with_operations(one, size)
         sizes = instance_sizes(size, one.model)
         options = ExploreOptions(
             sizes,
@@ -113,7 +115,7 @@ def explore(
             resume=resume,
         )
         found = _explored(one.model, options, workers, call)
-        result = call.report(_result(one, found, sizes))
+        result = call.report(_result(one, found, sizes, operations))
         if folder is not None and found.found is not None:
             save(folder, one, [(found.found.name, found.found)], call.warn)
         if found.ending == "interrupted":  # the search has caught it in order to save its state
@@ -143,7 +145,9 @@ def _explored(
         return explore_shared(pool, model, options, lambda n: call.advance(n, None, "instances"))
 
 
-def _result(one: Compiled, found: Exploration, sizes: Mapping[str, int]) -> ExploreResult:
+def _result(
+    one: Compiled, found: Exploration, sizes: Mapping[str, int], operations: int | None = None
+) -> ExploreResult:
     model, path = one.model, one.source.path
     growing = (
         not sizes
@@ -167,7 +171,7 @@ def _result(one: Compiled, found: Exploration, sizes: Mapping[str, int]) -> Expl
         return explore_part(one, result.data, result.text)
 
     def text() -> str:
-        return joined(exploration_lines(model, path, found))
+        return joined(exploration_lines(model, path, found, operations))
 
     status: Literal["holds", "refuted", "vacuous", "unknown"] = "holds" if holds else "unknown"
     if found.found is not None or found.is_vacuous:
@@ -190,7 +194,9 @@ def _result(one: Compiled, found: Exploration, sizes: Mapping[str, int]) -> Expl
         ),
         ending=found.ending,
         violated=None if found.found is None else found.found.name,
-        _views=Views(text, partial(exploration_data, model, path, found), outcomes, part),
+        _views=Views(
+            text, partial(exploration_data, model, path, found, operations), outcomes, part
+        ),
     )
     return result
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -64,6 +65,7 @@ def infer(
         raise UsageError(f"`{spec}` is bundled; copy it first: accordant library --copy {spec}")
     with calls.calling(progress, cache) as call:
         one = compile_within(path, time)
+        one = dataclasses.replace(one, model=one.model.with_marks)
         call.begin(one.model.name)
         proofs = None if cache is False else Cache(default_directory())
         with budget(time), interruptible(give_up=None):
@@ -71,7 +73,9 @@ def infer(
             if not found.invariants:
                 options = Options(time, seed, jobs, proofs, name=os.path.abspath(path))
                 found = find_with_rivals(one.model, options, jobs - 1, partial(call.advance, 0, 1))
-            again = VerifyOptions(time, jobs, cache=proofs, search=False, instances=False)
+            again = VerifyOptions(
+                time, jobs, cache=proofs, search=False, instances=False, objects=False
+            )
             if found.complete and (why := _objection(extended(one, found.invariants), again)):
                 found = Found(found.invariants, False, why)
             if found.complete:

@@ -23,6 +23,7 @@ from accordant.frontend import Compiled, compile_source
 from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Model
 from accordant.modelcheck.background import Beside
+from accordant.prove.linearizable import Tell, with_objects
 from accordant.prove.unfinished import report_in_time
 from accordant.prove.verify import Progress, VerifyOptions, verify
 from accordant.report.text.infer import notes
@@ -63,11 +64,16 @@ def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     text = f"{one.source.text.rstrip()}\n\n{text_of(invariants)}"
     more = compile_source(Source(one.source.path, text), one.protocol.imports)
     names = {declaration.name for declaration in invariants}
+    asked = names | {p.name for p in one.model.properties}  # the marks' only if `one` has it
     properties = tuple(
-        structs.replace(p, span=None) if p.name in names else p for p in more.model.properties
+        structs.replace(p, span=None) if p.name in names else p
+        for p in more.model.with_marks.properties
+        if p.name in asked
     )
+    wanted = {scenario.name for scenario in one.model.scenarios}
+    scenarios = tuple(scenario for scenario in more.model.scenarios if scenario.name in wanted)
     facts = tuple(structs.replace(f, span=None) if f.name in names else f for f in more.model.facts)
-    model = structs.replace(more.model, properties=properties, facts=facts)
+    model = structs.replace(more.model, properties=properties, facts=facts, scenarios=scenarios)
     return Compiled(one.source, one.protocol, model, one.warnings)
 
 
@@ -113,6 +119,12 @@ def verify_with_found(
     for, so many `seconds` at most, and executions beside that, as long as the options say. What is
     found first ends the other search.
     """
+    if one.model.linearizabilities and options.objects:
+
+        def rest(model: Model, inner: VerifyOptions, progress: Progress, tell: Tell) -> Report:
+            return verify_with_found(replace(one, model=model), inner, progress, seconds, tell)
+
+        return with_objects(one.model, options, progress, tell, rest)
     start = time.monotonic()
 
     def work(progress: Progress, tell: Callable[[Result], None]) -> Report:

@@ -177,6 +177,7 @@ def _is_settled(report: Report) -> bool:
         report.status == "refuted"
         and not any(finding.undecided for finding in report.findings)
         and all(result.status != "unknown" for result in report.properties)
+        and all(result.status != "unknown" for result in report.linearizabilities)
         and all(result.status != "unknown" for result in report.in_instances)
         and all(result.status != "unknown" for result in report.scenarios)
         and not any(isinstance(result.execution, NotReached) for result in report.properties)
@@ -231,6 +232,9 @@ def _executions(report: Report) -> Iterator[tuple[str, Reachable]]:
     for found in report.properties:
         for number, other in enumerate(found.others, 2):
             yield f"{other.name}-{number}", other
+    for checked in report.linearizabilities:
+        if checked.misplaced is not None:
+            yield f"{checked.claim.name}-marks", checked.misplaced
     for result in report.scenarios:
         if isinstance(result.verdict, Reachable):
             yield result.scenario.name, result.verdict

@@ -85,6 +85,7 @@ class Claim:
 _SECTIONS = {
     "facts": "fact",
     "properties": "",
+    "linearizabilities": "linearizable",
     "possibilities": "possible",
     "eventualities": "eventually",
     "scenarios": "scenario",

@@ -33,6 +33,7 @@ def verdicts(report: Data) -> dict[str, Verdict]:
     results = [
         *report["facts"],
         *report["properties"],
+        *report["linearizabilities"],
         *report["possibilities"],
         *report["eventualities"],
         *report["scenarios"],

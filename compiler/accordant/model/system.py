@@ -442,6 +442,11 @@ class Linearizability(Placed, frozen=True):
     span: Span | None = None
 
     @property
+    def assumption(self) -> str:
+        """What a claim with `by` assumes, in words."""
+        return f"clients do not use one `{self.by}` for different requests to {self.object}"
+
+    @property
     def requests(self) -> dict[str, Action]:
         """The object's actions, by the name of their request."""
         return {a.trigger.request: a for a in self.operations if isinstance(a.trigger, Requested)}

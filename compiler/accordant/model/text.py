@@ -40,6 +40,7 @@ from accordant.model.system import (
     GivenField,
     GivenStep,
     Linear,
+    Linearizability,
     Model,
     Number,
     OpenSteps,
@@ -124,6 +125,7 @@ def show(model: Model) -> str:
         *(list(_named(f"{p.kind} {p.name}:", p.formula, 0)) for p in model.properties),
         *(list(_named(f"possible {_possible(p)}:", p.formula, 0)) for p in model.possibilities),
         *(list(_eventually(e)) for e in model.eventualities),
+        *(list(_linearizable(claim)) for claim in model.linearizabilities),
         *(list(_scenario(scenario)) for scenario in model.scenarios),
     ]
     return "\n\n".join("\n".join(section) for section in sections) + "\n"
@@ -144,6 +146,15 @@ def _eventually(eventuality: Eventuality) -> Iterator[str]:
 def _possible(possibility: Possibility | Eventuality) -> str:
     without = ", ".join(possibility.without)
     return f"{possibility.name} without {without}" if without else possibility.name
+
+
+def _linearizable(claim: Linearizability) -> Iterator[str]:
+    yield f"linearizable {claim.name}: {claim.object}{f' by {claim.by}' if claim.by else ''}"
+    yield from (line for update in claim.initial for line in _update(update, 4))
+    yield from (f"    {line}" for action in claim.operations for line in _action(action))
+    for title, claimed in (("marks", claim.marks), ("lemma", claim.lemma)):
+        if claimed is not None:
+            yield from _named(f"{title}:", claimed.formula, 4)
 
 
 def _scenario(scenario: Scenario) -> Iterator[str]:

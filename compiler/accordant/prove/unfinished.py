@@ -14,6 +14,7 @@ from accordant.verdict import (
     EventualityResult,
     FactResult,
     Finding,
+    LinearizabilityResult,
     PossibilityResult,
     PropertyResult,
     Report,
@@ -95,5 +96,7 @@ def _name(result: Result) -> str:
             return result.possibility.name
         case EventualityResult():
             return result.eventuality.name
+        case LinearizabilityResult():
+            return result.claim.name
         case ScenarioResult():
             return result.scenario.name

@@ -15,23 +15,23 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 from typing import TYPE_CHECKING
 
 from msgspec import structs
 
-from accordant.cache import Cache
 from accordant.deadline import time_left
 from accordant.finite.integers import has_integers
 from accordant.model.system import Axiom, Model, Property
-from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.replay import ReplayError
 from accordant.prove.assumed import assumptions, work_of
 from accordant.prove.corollaries import Corollaries
 from accordant.prove.dependencies import closure, dependencies
 from accordant.prove.facts import contradictory, prove_facts
+from accordant.prove.linearizable import with_objects
 from accordant.prove.obligations import Obligations, Task
+from accordant.prove.options import VerifyOptions as VerifyOptions
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
 from accordant.prove.unfinished import Progress as Progress
 from accordant.prove.unfinished import report_in_time
@@ -57,40 +57,9 @@ from accordant.verdict import (
 )
 
 if TYPE_CHECKING:
-    from accordant_common.workers.pool import Crew
-
     from accordant.modelcheck.search import Search
     from accordant.prove.counterexample import CounterexampleFinder
     from accordant.prove.prover import Effort
-
-
-@dataclass(frozen=True, slots=True)
-class VerifyOptions:
-    """How to verify. Times are in seconds.
-
-    `only`: names of facts, properties, assertions and actions. Of a property that is named all that
-    its proof leans on is proved as well; what an action keeps is only shown to be kept.
-    `search`: whether to look for executions of what fails; what would make a proof
-    hollow is looked for wherever there is a proof. `instances`: whether to decide scenarios,
-    `possible` and `eventually`, which small instances do; without `search` only if the rest is
-    proved.
-    `glance`: how long to look for an execution of each claim, if that is less than for a scenario.
-    `crew`: who proves obligations, in place of `jobs` processes here.
-    `liveness_states`: the limit on the states of an instance for `possible` and `eventually`.
-    """
-
-    timeout: float = 300.0
-    jobs: int = 1
-    seed: int = 0
-    only: tuple[str, ...] = ()
-    cache: Cache | None = None
-    search: bool = True
-    instances: bool = True
-    search_seconds: float = 60.0
-    glance: float = float("inf")
-    counterexample_seconds: float = 10.0
-    crew: Crew | None = None
-    liveness_states: int = LIVENESS_STATES
 
 
 _POSSIBLE_SHARE = 2.0
@@ -134,6 +103,7 @@ def names_of(model: Model) -> tuple[str, ...]:
         *(property_.name for property_ in model.properties),
         *(possibility.name for possibility in model.possibilities),
         *(eventuality.name for eventuality in model.eventualities),
+        *(claim.name for claim in model.linearizabilities),
         *(scenario.name for scenario in model.scenarios),
         *(action.name for action in model.actions),
         *(assertion.name for action in model.actions for assertion in action.assertions),
@@ -143,7 +113,8 @@ def names_of(model: Model) -> tuple[str, ...]:
 def _has_claims(model: Model) -> bool:
     """Whether the spec states anything that `verify` checks."""
     declared = (model.facts, model.properties, model.possibilities, model.eventualities)
-    return any((*declared, model.scenarios, *(action.assertions for action in model.actions)))
+    assertions = (action.assertions for action in model.actions)
+    return any((*declared, model.linearizabilities, model.scenarios, *assertions))
 
 
 def verify(
@@ -159,6 +130,8 @@ def verify(
     error of this program.
     """
     chosen = options or VerifyOptions()
+    if model.linearizabilities and chosen.objects:
+        return with_objects(model, chosen, progress, tell, verify)
     chosen = replace(chosen, timeout=min(chosen.timeout, time_left()))
     answered: list[ObligationResult] = []
 

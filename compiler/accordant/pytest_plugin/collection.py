@@ -146,6 +146,8 @@ def _claims(one: Compiled) -> Iterator[Claim]:
     for eventuality in model.eventualities:
         line = eventuality.span.line if eventuality.span else 0
         found.append(("eventually", eventuality.name, line))
+    for claim in model.linearizabilities:
+        found.append(("linearizable", claim.name, claim.span.line if claim.span else 0))
     for scenario in model.scenarios:
         found.append(("scenario", scenario.name, scenario.span.line if scenario.span else 0))
     yield from sorted(dict.fromkeys(found), key=lambda claim: claim[2])

@@ -61,9 +61,39 @@ _State: TypeAlias = Mapping[Symbol, Update]
 """The object's symbols, each as a term over the operations that were applied so far."""
 
 
+OPERATIONS = 3
+"""Operations in the largest instances: a write and two reads that disagree about it need three."""
+
+MOST_OPERATIONS = 5
+"""The invariant grows with the factorial of the number of slots."""
+
+
 def with_slots(model: Model, claim: Linearizability, operations: int) -> Model:
     """Return the model with the claim as a safety property, for so many operations at most."""
     return _Slots(model, claim, operations).model()
+
+
+def with_losses(model: Model, claim: Linearizability) -> Model | None:
+    """Return the model in which each request of an operation loses the messages in flight.
+
+    Its executions are executions of the model, and far fewer: the messages of earlier operations
+    do not multiply the states of later ones. None if no message is on a link that may lose it.
+    """
+    kept = {link.message for link in model.links if link.order != "any"}
+    lost = [h.symbol for m in model.messages if m.name not in kept for h in m.histories]
+
+    def losing(action: Action) -> Action:
+        if not (isinstance(action.trigger, Requested) and action.trigger.request in claim.requests):
+            return action
+        updates = {update.symbol: update for update in action.updates}
+        for symbol in lost:
+            row = tuple(Var(f"lost {i}", sort) for i, sort in enumerate(symbol.arguments))
+            old = updates.get(symbol, Update(symbol, row, FALSE))
+            value = transform(old.value, lambda atom: FALSE if atom.symbol in lost else atom)
+            updates[symbol] = replace(old, value=value)
+        return replace(action, updates=tuple(updates.values()))
+
+    return replace(model, actions=tuple(map(losing, model.actions))) if lost else None
 
 
 def progress_of(model: Model, claim: Linearizability, operations: int) -> Property:
@@ -94,7 +124,6 @@ class _Slots:
             initial=(*model.initial, *initial),
             actions=actions,
             properties=(*model.properties, Property("safety", claim.name, holds, claim.span)),
-            linearizabilities=tuple(c for c in model.linearizabilities if c is not claim),
         )
 
     # --- the symbols -----------------------------------------------------------------------------

@@ -18,6 +18,7 @@ from accordant.verdict import (
     FactRefuted,
     FactResult,
     Impossible,
+    LinearizabilityResult,
     NotReached,
     ObligationResult,
     Possible,
@@ -90,6 +91,7 @@ def of_report(report: Report, path: str) -> Iterator[Outcome]:
     yield from (_fact(path, result) for result in report.facts)
     own = (r for r in report.properties if r.property.name not in report.inferred.names)
     yield from (_property(report, path, result) for result in own)
+    yield from (_linearizable(report, path, result) for result in report.linearizabilities)
     yield from _others(report, path)
     for possible in report.possibilities:
         yield _in_instances(report, path, "possible", possible.possibility, possible.verdict)
@@ -157,6 +159,25 @@ def _property(report: Report, path: str, result: PropertyResult) -> Outcome:
     )
 
 
+def _linearizable(report: Report, path: str, result: LinearizabilityResult) -> Outcome:
+    from accordant.report.text.linearizability import remarks, verdict_text
+
+    name, details, steps = result.claim.name, "\n".join(remarks(result)), tuple[Moment, ...]()
+    judged: Judged = "unknown" if result.status == "unknown" else "passed"
+    message = verdict_text(result)
+    if isinstance(result.verdict, Reachable):
+        judged = "failed"
+        message, details, steps = _broken(report.model, result.verdict)
+    elif result.marks is not None and result.misplaced is None:
+        marks = _property(report, path, result.marks)
+        if marks.result != "passed":
+            judged, message = marks.result, f"{marks.message}; model checking: {message}"
+            details = f"{marks.details}\n\n{details}"
+    return Outcome(
+        path, "linearizable", name, judged, message, place_of(result.claim.span), details, steps
+    )
+
+
 def _obligations(report: Report, name: str) -> list[ObligationResult]:
     return [result for result in report.obligations if result.obligation.name == name]
 
@@ -197,6 +218,7 @@ def _others(report: Report, path: str) -> Iterator[Outcome]:
     They are those of selected actions, and those that the encoding adds and that are not proved.
     """
     known = {result.property.name for result in report.properties}
+    known |= {result.claim.name for result in report.linearizabilities}
     groups: dict[str, list[ObligationResult]] = {}
     for result in report.obligations:
         if result.obligation.name not in known:

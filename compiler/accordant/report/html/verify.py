@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from accordant.report.html.document import Claim, Execution, Lines, Part, Region, Spec, Tone
 from accordant.report.html.executions import Handlers, broken_step, execution
+from accordant.report.text.linearizability import operation_text
 from accordant.report.text.plurals import plural
 
 if TYPE_CHECKING:
@@ -154,6 +155,20 @@ def _claims(data: Data, executions: _Executions) -> Iterator[Claim]:
             leans_on=tuple(one["leans_on"]) if one["status"] == "proved" else (),
             execution=executions.index(one["name"]),
         )
+    for one in data["linearizabilities"]:
+        yield Claim(
+            group="Linearizable",
+            name=one["name"],
+            tone=_TONES.get(one["status"], "open"),
+            verdict=one["status"],
+            remarks=(
+                f"{one['object']}, by {one['method']}",
+                *one["remarks"],
+                *_given(one["reason"]),
+            ),
+            lines=lines_of(one["place"]),
+            execution=executions.index(one["name"]),
+        )
     for group, one in _in_instances(data):
         yield Claim(
             group=group,
@@ -209,6 +224,14 @@ class _Executions:
         self._shows: dict[str, int] = {}
         for kind in _GROUPS:
             self._broken([p for p in data["properties"] if p["kind"] == kind])
+        for one in data["linearizabilities"]:
+            name, marks = one["name"], one["marks"]
+            if one["execution"] is not None:
+                history = "; ".join(map(operation_text, one["history"]))
+                self._add([one], f"{name} is violated", "bad", f"Not linearizable: {history}")
+            elif marks is not None and marks["execution"] is not None:
+                ending = "The marks do not explain this output"
+                self._add([marks], f"A mark of {name} is misplaced or missing", "open", ending)
         for _, one in _in_instances(data):
             if one["execution"] is not None:
                 title = ending = f"{one['name']} is unreachable from this state"

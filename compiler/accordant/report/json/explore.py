@@ -14,7 +14,9 @@ from accordant.report.text.links import exclusion_data
 from accordant.verdict import Reachable
 
 
-def exploration_data(model: Model, path: str, found: Exploration) -> dict[str, Any]:
+def exploration_data(
+    model: Model, path: str, found: Exploration, operations: int | None = None
+) -> dict[str, Any]:
     """Return everything that is said; keys are always present."""
     execution: Reachable | None = found.found
     status = "vacuous" if found.is_vacuous else "holds"
@@ -24,6 +26,7 @@ def exploration_data(model: Model, path: str, found: Exploration) -> dict[str, A
         "status": status if execution is None else "refuted",
         "ending": found.ending,
         "engine": "native" if found.without is None else "evaluator",
+        "operations": operations,
         "instances": [
             {
                 "sizes": instance.scope.named_sizes(model),

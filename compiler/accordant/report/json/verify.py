@@ -7,7 +7,7 @@ from typing import Any
 
 from accordant.diagnostics import Span
 from accordant.model.layout import symbols_in
-from accordant.model.system import Eventuality, Model, Possibility
+from accordant.model.system import Eventuality, Linearizability, Model, Possibility
 from accordant.model.term import Symbol, symbols_of
 from accordant.report.text.environment import environment
 from accordant.report.text.executions import counterexample_data, trace_data
@@ -19,6 +19,7 @@ from accordant.verdict import (
     FactRefuted,
     FactResult,
     Impossible,
+    LinearizabilityResult,
     NotReached,
     ObligationResult,
     PossibilityResult,
@@ -59,6 +60,7 @@ def report_data(report: Report, path: str) -> dict[str, Any]:
         "declarations": list(_declarations(report.model)),
         "facts": [_fact(result) for result in report.facts],
         "properties": [_property(report, result) for result in report.properties],
+        "linearizabilities": [_linearizable(report, one) for one in report.linearizabilities],
         "possibilities": [
             _in_instances(report, one.possibility, one) for one in report.possibilities
         ],
@@ -156,12 +158,30 @@ def _property(report: Report, result: PropertyResult) -> dict[str, Any]:
     return data
 
 
+def _linearizable(report: Report, result: LinearizabilityResult) -> dict[str, Any]:
+    from accordant.report.text.linearizability import history_data, remarks
+
+    claim, verdict, marks = result.claim, result.verdict, result.marks
+    found = verdict if isinstance(verdict, Reachable) else None
+    return _in_instances(report, claim, result) | {
+        "object": claim.object,
+        "by": claim.by,
+        "method": "linearization points" if verdict is None else "model checking",
+        "rests_on": [] if marks is None else [_assumption(span) for span in marks.rests_on],
+        "marks": None if marks is None else _property(report, marks),
+        "history": None if found is None else history_data(report.model, claim, found.trace),
+        "remarks": list(remarks(result)),
+    }
+
+
 def _in_instances(
-    report: Report, claim: Possibility | Eventuality, result: PossibilityResult | EventualityResult
+    report: Report,
+    claim: Possibility | Eventuality | Linearizability,
+    result: PossibilityResult | EventualityResult | LinearizabilityResult,
 ) -> dict[str, Any]:
     data: dict[str, Any] = {
         "name": claim.name,
-        "without": list(claim.without),
+        "without": [] if isinstance(claim, Linearizability) else list(claim.without),
         "status": result.status,
         "place": _place(claim.span),
         "instances": [],
@@ -195,6 +215,8 @@ def _in_instances(
                 }
         case Unknown(reason=reason):
             data["reason"] = reason
+        case None:
+            pass
     return data
 
 

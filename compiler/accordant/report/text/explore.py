@@ -24,9 +24,14 @@ ENDINGS: Mapping[Ending, str] = {
 }
 
 
-def exploration_lines(model: Model, path: str, found: Exploration) -> Iterator[str]:
-    """Yield the report; its last line is the verdict."""
+def exploration_lines(
+    model: Model, path: str, found: Exploration, operations: int | None = None
+) -> Iterator[str]:
+    """Yield the report; its last line is the verdict. `operations`: their limit, on each object."""
     yield f"{path}: {model.name}"
+    if operations is not None:
+        objects = " and on ".join(claim.object for claim in model.linearizabilities)
+        yield f"  Executions have at most {plural(operations, 'operation')} on {objects}."
     if any(TICKS in dict(instance.scope.sizes) for instance in found.visited):
         yield "  The reference evaluator runs the search, with selected amounts of time."
     elif found.without is not None:

@@ -19,6 +19,7 @@ from accordant.verdict import (
     FactRefuted,
     FactResult,
     Impossible,
+    LinearizabilityResult,
     NotReached,
     ObligationResult,
     PossibilityResult,
@@ -82,6 +83,8 @@ class Verdicts:
                 return "quorums", _fact(self._model, result)
             case PropertyResult(property=property_):
                 return _SECTIONS[property_.kind], _property(result)
+            case LinearizabilityResult():
+                return "linearizable", _linearizable(result)
             case PossibilityResult(possibility=claim):
                 return "possible", _in_instances(claim, result.verdict)
             case EventualityResult(eventuality=claim):
@@ -141,7 +144,8 @@ def assumptions(model: Model, lines: Sequence[int] | None = None) -> Iterator[st
     """Yield what the spec assumes of its environment, all of it or what these lines say."""
     for span in dict.fromkeys(model.assumed):
         if lines is None or span.line in lines:
-            yield f"line {span.line}: {span.text}"
+            claim = next((c for c in model.linearizabilities if c.span == span), None)
+            yield f"line {span.line}: {span.text if claim is None else claim.assumption}"
 
 
 def _fact(model: Model, result: FactResult) -> Iterator[str]:
@@ -184,6 +188,16 @@ def _property(result: PropertyResult) -> Iterator[str]:
         if isinstance(result.execution, NotReached):
             words += "; no violating execution was found"
     yield f"    {result.property.name:<42} {words}"
+
+
+def _linearizable(result: LinearizabilityResult) -> Iterator[str]:
+    from accordant.report.text.linearizability import remarks, verdict_text
+
+    words = verdict_text(result)
+    if result.marks is not None and result.marks.rests_on:
+        words += f", under {_assumed(result.marks.rests_on)}"
+    yield f"    {f'{result.claim.name}: {result.claim.object}':<42} {words}"
+    yield from (f"      {line}" for line in remarks(result))
 
 
 def _assumed(places: Sequence[Span]) -> str:
@@ -291,6 +305,11 @@ def _executions(report: Report) -> Iterator[str]:
             yield f"{names} {is_} violated by this execution ({execution.bound}):"
         yield from _counterexample(report, execution)
         yield from _other_ways(report, group)
+    for checked in report.linearizabilities:
+        if checked.misplaced is not None:
+            yield ""
+            yield f"the marks of {checked.claim.name} do not explain the last output of this execution:"
+            yield from _told(report, checked.misplaced)
     hidden = [e for g in groups if g not in loud for e in g]
     if hidden:
         yield ""
@@ -368,7 +387,8 @@ def _failed(report: Report, result: ObligationResult) -> Iterator[str]:
 def _reachability(report: Report, result: ObligationResult) -> Iterator[str]:
     """Answer the question that decides what to do next: can that state be reached?"""
     name = result.obligation.name
-    found = next((p.execution for p in report.properties if p.property.name == name), None)
+    known = (*report.properties, *(r.marks for r in report.linearizabilities if r.marks))
+    found = next((p.execution for p in known if p.property.name == name), None)
     if isinstance(found, Reachable):
         steps = plural(len(found.trace.steps), "step")
         yield f"  Is a violation of {name} reachable? Yes, by an execution of {steps}."
@@ -396,6 +416,10 @@ def _limits(report: Report) -> str:
 
 def _conclusion(report: Report) -> str:
     unchecked = gaps(result.verdict for result in report.in_instances)
+    if report.linearizabilities:
+        from accordant.report.text.linearizability import scope
+
+        unchecked += scope(report)
     if undecided := sum(result.status == "unknown" for result in report.in_instances):
         unchecked += f"; {plural(undecided, 'liveness check')} undecided"
     return f"{_verdict(report)}{unchecked} ({report.seconds:.1f} s)"

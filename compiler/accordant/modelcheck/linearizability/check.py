@@ -1,0 +1,311 @@
+"""Model checking of linearizability: which instances are searched, and how far.
+
+The instances have up to three nodes of a role and three operations. Each is visited completely if
+it has few enough states. A larger one is searched in part: with the losses of `with_losses`, and
+with levels of a limited width. These limits count states, never seconds, so that a slow machine
+gives `unknown` and not a weaker `holds`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from accordant.cache import Cache, key_of
+from accordant.deadline import Deadline, OutOfTime, limited
+from accordant.finite.histories import History
+from accordant.finite.structure import Structure
+from accordant.finite.successors import initial_structure, machine
+from accordant.model.sorts import ListSort, OpaqueSort, RoleSort
+from accordant.model.system import GivenStep, Linearizability, Model, Requested, Scenario
+from accordant.model.term import symbols_of
+from accordant.modelcheck.cone_of_influence import relevant
+from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
+from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
+from accordant.modelcheck.linearizability.slots import (
+    MOST_OPERATIONS,
+    OPERATIONS,
+    identifier_sorts,
+    progress_of,
+    with_losses,
+    with_slots,
+)
+from accordant.modelcheck.random_walks import Walks
+from accordant.modelcheck.replay import is_broken, replay
+from accordant.modelcheck.scenarios import search as scenarios
+from accordant.modelcheck.scope import Scope, Sizes, voters_of, with_parameters
+from accordant.modelcheck.search import Search
+from accordant.modelcheck.untimed import claims, retimed, untimed
+from accordant.native.build import NoCompiler, TooLarge, compiler
+from accordant.native.engine import Limits, Stop
+from accordant.verdict import (
+    Explored,
+    Possible,
+    Reachable,
+    ScenarioResult,
+    Skipped,
+    Step,
+    Trace,
+    Unknown,
+)
+
+_PLANS = ((1, 2), (1, OPERATIONS), (2, 2), (3, 2), (2, OPERATIONS), (3, OPERATIONS))
+"""Nodes of a role and operations, in the order in which they are checked."""
+
+_CLIENTS = 2
+"""Nodes at most of a role that takes requests and has no quorum."""
+
+_WIDTH = 16
+"""A level of a partial search has the limit on states divided by this."""
+
+_PARTIAL = 2
+"""A partial search visits so many times the limit on states."""
+
+_EVALUATED = 250
+"""Without a C compiler the limit on states is divided by this."""
+
+_COMPILATION = 20_000
+"""Compiling an instance for a further initial state counts as so many states."""
+
+
+def decide(
+    model: Model,
+    claim: Linearizability,
+    seconds: float,
+    states: int,
+    cache: Cache | None = None,
+    suspect: Reachable | None = None,
+) -> Possible | Reachable | Unknown:
+    """Return the verdict on a claim. `suspect` is an execution that violates its marks."""
+    if suspect is not None and (found := _confirmed(model, claim, suspect)) is not None:
+        return found
+    key = key_of(_alone(model), claim, states, compiler())
+    if cache is not None and (known := cache.get(key, Possible)) is not None:
+        return known
+    survey = _Survey(_alone(model), claim, Deadline(seconds), states)
+    try:
+        verdict = limited(seconds, survey.verdict)
+    except OutOfTime:
+        return Unknown(f"out of time with {survey.stage}; raise --search and --timeout")
+    except MemoryError:
+        return Unknown(f"out of memory with {survey.stage}; lower --liveness-states")
+    if cache is not None and isinstance(verdict, Possible):
+        cache.put(key, verdict)
+    return _of(model, verdict) if isinstance(verdict, Reachable) else verdict
+
+
+def decide_scenario(
+    model: Model, claim: Linearizability, scenario: Scenario, seconds: float
+) -> ScenarioResult:
+    """Return whether a scenario leads to a history that is not linearizable."""
+    requests = {a.name for a in model.actions if _begins(claim, a.trigger)}
+    given = sum(isinstance(s, GivenStep) and bool(requests & {*s.actions}) for s in scenario.steps)
+    if given > MOST_OPERATIONS:
+        return ScenarioResult(scenario, Unknown(f"it has more than {MOST_OPERATIONS} operations"))
+    derived = with_slots(_alone(model), claim, max(given, OPERATIONS))
+    result = scenarios.decide(derived, scenario, seconds)
+    if isinstance(result.verdict, Reachable):
+        return replace(result, verdict=_of(model, result.verdict))
+    return result
+
+
+def history_of(model: Model, claim: Linearizability, trace: Trace) -> History:
+    """Return the operations of an execution; its steps are numbered from 1."""
+    history = History(machine(model), claim)
+    for number, (state, step) in enumerate(zip(trace.states, trace.steps, strict=False), 1):
+        history.record(step.action, step.arguments, state, number)
+    return history
+
+
+def instances(model: Model, claim: Linearizability) -> Iterator[tuple[Scope, int]]:
+    """Yield the instances to check, each with its number of operations.
+
+    Each operation can have an identifier of its own and take a new value of each ordered type.
+    """
+    clients = {a.role for a in model.actions if _begins(claim, a.trigger)} - voters_of(model)
+    roles = [d.sort.name for d in model.sorts_of(RoleSort) if d.the is None]
+    opaque = {d.sort for d in model.sorts_of(OpaqueSort)}
+    seen: set[tuple[Scope, int]] = set()
+    for nodes, count in _PLANS:
+        given = {role: min(nodes, _CLIENTS) for role in roles if role in clients}
+        given |= {sort.name: count for sort in identifier_sorts(model, claim) if sort in opaque}
+        sizes = Sizes(nodes, 2, count + 1, integer=count, length=count, link=count)
+        for scope in with_parameters(model, tuple(sizes.by_name(model, given).items())):
+            if (scope, count) not in seen:
+                seen.add((scope, count))
+                yield scope, count
+
+
+def _begins(claim: Linearizability, trigger: object) -> bool:
+    return isinstance(trigger, Requested) and trigger.request in claim.requests
+
+
+def _alone(model: Model) -> Model:
+    """Return the model without its other claims."""
+    actions = tuple(replace(action, assertions=()) for action in model.actions if not action.raises)
+    return replace(model.without_instances, properties=(), actions=actions)
+
+
+def _steps_in(model: Model, steps: Sequence[Step]) -> list[Step]:
+    actions = {action.name: action for action in model.actions}
+    return [Step(actions[step.action.name], step.arguments) for step in steps]
+
+
+def _of(model: Model, found: Reachable) -> Reachable:
+    """Return an execution of a derived model as one of `model`."""
+    trace = replace(found.trace, steps=tuple(_steps_in(model, found.trace.steps)))
+    return replace(found, trace=trace)
+
+
+def _violation(derived: Model, name: str, trace: Trace) -> Trace | None:
+    """Return the steps of a trace in a derived model, if they violate the claim there."""
+    start = initial_structure(derived, trace.states[0])
+    found = replay(derived, start, _steps_in(derived, trace.steps))
+    if found is None or not is_broken(derived, name, found):
+        return None
+    return replace(found, parameters=trace.parameters, named=trace.named)
+
+
+def _confirmed(model: Model, claim: Linearizability, suspect: Reachable) -> Reachable | None:
+    """Return the execution if its history is not linearizable."""
+    count = max(1, len(history_of(model, claim, suspect.trace).calls))
+    if count > MOST_OPERATIONS:
+        return None
+    found = _violation(with_slots(_alone(model), claim, count), claim.name, suspect.trace)
+    return None if found is None else suspect
+
+
+@dataclass(frozen=True, slots=True)
+class _Outcome:
+    """How far the visits of one instance went."""
+
+    states: int = 0
+    complete: bool = False
+    limited: bool = False
+    found: Trace | None = None
+    reason: str = ""
+
+
+class _Survey:
+    def __init__(
+        self, model: Model, claim: Linearizability, deadline: Deadline, states: int
+    ) -> None:
+        self._model, self._claim, self._deadline, self._states = model, claim, deadline, states
+        self._answered = False
+        self.stage = "the first instance"
+
+    def verdict(self) -> Possible | Reachable | Unknown:
+        explored, skipped, large = list[Explored](), list[Skipped](), list[tuple[Scope, int]]()
+        planned, reason = list(instances(self._model, self._claim)), ""
+        for scope, count in planned:
+            timed = with_slots(self._model, self._claim, count)
+            derived = untimed(timed, claims(timed))
+            if derived is None:
+                reason = "it depends on clocks, so only linearization points can show it"
+                break
+            self.stage = ", ".join(filter(None, (scope.describe(derived), f"{count} operations")))
+            larger = any(count >= n and _includes(scope, other) for other, n in large)
+            outcome = self._instance(derived, scope, count, larger, (scope, count) == planned[-1])
+            if isinstance(outcome, Reachable):
+                return retimed(timed, outcome)
+            if not outcome.complete:
+                large.append((scope, count))
+                skipped.append(Skipped(self.stage, outcome.reason, outcome.states))
+                reason = reason or f"{outcome.reason} with {self.stage}"
+            elif outcome.states:
+                lists = " or longer list" if derived.sorts_of(ListSort) else ""
+                lacks = (f"integer{lists}",) if outcome.limited else ()
+                explored.append(Explored(self.stage, outcome.states, lacks))
+        if explored and self._answered:
+            return Possible(tuple(explored), tuple(skipped))
+        if reason:  # solvers and random executions may still get further
+            derived = with_slots(self._model, self._claim, OPERATIONS)
+            with suppress(OutOfTime):
+                found = Search(derived).find_violation(None, self._deadline.remaining / 2)
+                if isinstance(found, Reachable):
+                    return found
+        return Unknown(reason or "no operation is answered in a completely checked instance")
+
+    def _instance(
+        self, model: Model, scope: Scope, count: int, large: bool, last: bool
+    ) -> Reachable | _Outcome:
+        """Visit an instance unless it is known to be too `large`; else search a part of it."""
+        begun, missing = begin(model, scope, deadline=self._deadline)
+        whole = _Outcome(reason="it includes an instance with too many states")
+        if not large:
+            whole = self._visits(model, begun, count, 0)
+        if whole.found is not None:
+            trace = replace(whole.found, parameters=scope.parameters)
+            return Reachable(self._claim.name, trace, shortest_bound(model, scope, begun))
+        if whole.complete:
+            return whole if missing is None else _Outcome(whole.states, reason=f"lacks {missing}")
+        losing, states = with_losses(model, self._claim), whole.states
+        for part in (losing, model if last or losing is None else None):
+            if part is not None:
+                outcome = self._visits(part, begun, count, max(1, self._states // _WIDTH))
+                states += outcome.states
+                if trace := outcome.found and _violation(model, self._claim.name, outcome.found):
+                    walks, start = Walks(model, [scope]), trace.states[0]
+                    return walks.shortened(scope, start, trace.steps, self._claim.name)
+        return _Outcome(states, reason=whole.reason)
+
+    def _visits(self, model: Model, begun: Sequence[Structure], count: int, width: int) -> _Outcome:
+        """Visit the states from each initial one; with a `width`, only some of each level."""
+        progress = progress_of(self._model, self._claim, count)
+        model = replace(model, properties=(*model.properties, progress))
+        most = left = self._states * (_PARTIAL if width else 1)
+        states, cut = 0, False
+        for start in begun:
+            limits = Limits(states=max(1, left // len(begun) if width else left), width=width)
+            try:
+                visit = self._visit(model, start, limits)
+            except TooLarge as error:
+                return _Outcome(states, reason=str(error))
+            try:
+                stop, found = self._run(visit, progress.name, counts=not width)
+                seen = visit.progress
+            finally:
+                visit.close()
+            states, cut = states + seen.states, cut or bool(seen.limited)
+            if found is not None:
+                return _Outcome(states, found=found)
+            if not width and self._claim.name in visit.unsure:
+                return _Outcome(states, reason="the object needs values that the instance lacks")
+            if not width and stop is not Stop.DONE:
+                slow = isinstance(visit, EvaluatedVisit)
+                limit = f"{most // _EVALUATED:,} states (without a C compiler)" if slow else ""
+                return _Outcome(states, reason=f"more than {limit or f'{most:,} states'}")
+            left -= 0 if width else seen.states + _COMPILATION
+        return _Outcome(states, complete=not width, limited=cut)
+
+    def _visit(self, model: Model, start: Structure, limits: Limits) -> Visit:
+        kept = relevant(model, (s for claim in claims(model) for s in symbols_of(claim)))
+        try:
+            visit: Visit = NativeVisit(model, start, None, limits, kept=kept, counted=False)
+        except TooLarge:
+            raise
+        except NoCompiler:
+            visit = EvaluatedVisit(model, start, most=limits.states // _EVALUATED)
+        visit.deadline = self._deadline
+        return visit
+
+    def _run(self, visit: Visit, progress: str, counts: bool) -> tuple[Stop, Trace | None]:
+        """Run a visit to its end. If it `counts`, note whether an operation is answered."""
+        while True:
+            stop, broken = visit.run(self._deadline.remaining)
+            if (found := dict(broken).get(self._claim.name)) is not None:
+                return stop, found
+            if stop is Stop.BROKEN:
+                self._answered |= counts
+                visit.ignore([progress])
+            elif stop is Stop.TIME:
+                self._deadline.check()
+            else:
+                return stop, None
+
+
+def _includes(scope: Scope, other: Scope) -> bool:
+    return all(scope.size(name) >= size for name, size in other.sizes)

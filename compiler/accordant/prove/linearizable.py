@@ -1,0 +1,151 @@
+"""The verdict on each claim of linearizability: by its marks if they prove it, else by search.
+
+The obligation of the marks is verified like a safety property. An execution that violates it shows
+only that a mark is misplaced, unless its history is not linearizable. So whatever the marks do not
+prove is model checked, and a spec with misplaced marks gets the verdict of one without any.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import time
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import TypeAlias
+
+from msgspec.structs import replace
+
+from accordant.deadline import Deadline, OutOfTime, limited, time_left
+from accordant.model.system import Linearizability, Model
+from accordant.modelcheck.replay import ReplayError
+from accordant.prove.options import VerifyOptions
+from accordant.prove.unfinished import Progress
+from accordant.verdict import (
+    LinearizabilityResult,
+    PropertyResult,
+    Reachable,
+    Report,
+    Result,
+    ScenarioResult,
+    Unknown,
+)
+
+Tell: TypeAlias = Callable[[Result], None]
+Verifier: TypeAlias = Callable[[Model, VerifyOptions, Progress, Tell], Report]
+
+_SHARE = 2.0
+"""Model checking may take so many times the time of a search, as for liveness."""
+
+
+def with_objects(
+    model: Model, options: VerifyOptions, progress: Progress, tell: Tell, verify: Verifier
+) -> Report:
+    """Return the report on a model; `verify` decides everything but its objects."""
+    start, deadline = time.monotonic(), Deadline(min(options.timeout, time_left()))
+    by_name = {claim.name: claim for claim in model.linearizabilities}
+    own = [s for s in model.scenarios if s.expectation in by_name]
+    rest = replace(model, scenarios=tuple(s for s in model.scenarios if s not in own))
+    only = options.only
+    scenarios = [s for s in own if not only or s.name in only or s.expectation in only]
+    expected = {scenario.expectation for scenario in scenarios}
+    claims = [c for c in by_name.values() if not only or c.name in only or c.name in expected]
+
+    def seconds(share: float = 1.0) -> float:
+        return min(share * options.search_seconds, deadline.remaining)
+
+    def verified(of: Model) -> Report:
+        kept = min(options.search_seconds, deadline.remaining / 4) if claims else 0.0
+        inner = dataclasses.replace(options, objects=False, timeout=deadline.remaining - kept)
+        return verify(of.with_marks, inner, progress, lambda result: None)
+
+    report = verified(rest)
+    shown = []
+    for scenario in scenarios:
+        from accordant.modelcheck.linearizability.check import decide_scenario
+
+        progress(0, 1, f"checking scenario {scenario.name}")
+        claim, result = by_name[str(scenario.expectation)], None
+        with suppress(OutOfTime):
+            result = limited(
+                deadline.remaining,
+                lambda c=claim, s=scenario: decide_scenario(model, c, s, seconds()),  # type: ignore[misc]
+            )
+        shown.append(result or ScenarioResult(scenario, Unknown("out of time")))
+    results = [_result(model, c, report, shown, options, progress, seconds) for c in claims]
+    misplaced = {r.claim.name for r in results if r.misplaced is not None or _refutes([r])}
+    report = _without(report, misplaced)
+    open_ = any(result.status == "unknown" for result in report.properties)
+    if misplaced and open_ and report.status != "refuted" and not _refutes(results):
+        # The failed obligation has kept invariants from being inferred for the other properties.
+        unmarked = (replace(c, marks=None) if c.name in misplaced else c for c in by_name.values())
+        report = verified(replace(rest, linearizabilities=tuple(unmarked)))
+    hidden = {*by_name, *(c.lemma.name for c in by_name.values() if c.lemma is not None)}
+    report = replace(
+        report,
+        properties=tuple(r for r in report.properties if r.property.name not in hidden),
+        scenarios=(*report.scenarios, *shown),
+        linearizabilities=tuple(results),
+        seconds=time.monotonic() - start,
+    )
+    for known in report.results:
+        tell(known)
+    return report
+
+
+def _refutes(results: Sequence[LinearizabilityResult]) -> bool:
+    return any(result.status == "refuted" for result in results)
+
+
+def _without(report: Report, names: set[str]) -> Report:
+    return replace(
+        report,
+        properties=tuple(r for r in report.properties if r.property.name not in names),
+        obligations=tuple(r for r in report.obligations if r.obligation.name not in names),
+    )
+
+
+def _result(
+    model: Model,
+    claim: Linearizability,
+    report: Report,
+    scenarios: Sequence[ScenarioResult],
+    options: VerifyOptions,
+    progress: Progress,
+    seconds: Callable[[float], float],
+) -> LinearizabilityResult:
+    marks = next((r for r in report.properties if r.property.name == claim.name), None)
+    led_to = (s.verdict for s in scenarios if s.scenario.expectation == claim.name)
+    found = next((verdict for verdict in led_to if isinstance(verdict, Reachable)), None)
+    if marks is not None and marks.status == "proved":
+        if found is not None:
+            raise ReplayError(f"a scenario violates {claim.name}, which is proved")
+        return LinearizabilityResult(claim, None, marks)
+    if found is not None:
+        return LinearizabilityResult(claim, replace(found, name=claim.name), marks)
+    from accordant.modelcheck.linearizability.check import decide
+
+    progress(0, 1, f"checking linearizability of {claim.name}")
+    if marks is not None and marks.execution is None:
+        marks = _searched(model, marks, seconds(0.25))
+    suspect = None if marks is None else marks.execution
+    verdict = decide(
+        model,
+        claim,
+        seconds(_SHARE),
+        options.liveness_states,
+        options.cache,
+        suspect if isinstance(suspect, Reachable) else None,
+    )
+    return LinearizabilityResult(claim, verdict, marks)
+
+
+def _searched(model: Model, marks: PropertyResult, seconds: float) -> PropertyResult:
+    """Return the result with an execution that violates the marks, if one is found."""
+    from accordant.modelcheck.search import Search
+
+    with suppress(OutOfTime):
+        search = Search(model.with_marks)
+        found = limited(None, lambda: search.find_violation(marks.property.name, seconds))
+        status = "refuted" if isinstance(found, Reachable) else marks.status
+        return replace(marks, status=status, execution=found)
+    return marks

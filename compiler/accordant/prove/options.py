@@ -1,0 +1,43 @@
+"""The options of a verification."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from accordant.cache import Cache
+from accordant.modelcheck import LIVENESS_STATES
+
+if TYPE_CHECKING:
+    from accordant_common.workers.pool import Crew
+
+
+@dataclass(frozen=True, slots=True)
+class VerifyOptions:
+    """How to verify. Times are in seconds.
+
+    `only`: names of facts, properties, assertions and actions. Of a property that is named all that
+    its proof leans on is proved as well; what an action keeps is only shown to be kept.
+    `search`: whether to look for executions of what fails; what would make a proof
+    hollow is looked for wherever there is a proof. `instances`: whether to decide scenarios,
+    `possible` and `eventually`, which small instances do; without `search` only if the rest is
+    proved.
+    `glance`: how long to look for an execution of each claim, if that is less than for a scenario.
+    `crew`: who proves obligations, in place of `jobs` processes here.
+    `liveness_states`: the limit on the states of an instance for `possible`, `eventually` and
+    `linearizable`. `objects`: whether to decide the latter; else marks count only as properties.
+    """
+
+    timeout: float = 300.0
+    jobs: int = 1
+    seed: int = 0
+    only: tuple[str, ...] = ()
+    cache: Cache | None = None
+    search: bool = True
+    instances: bool = True
+    search_seconds: float = 60.0
+    glance: float = float("inf")
+    counterexample_seconds: float = 10.0
+    crew: Crew | None = None
+    liveness_states: int = LIVENESS_STATES
+    objects: bool = True
