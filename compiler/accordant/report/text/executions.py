@@ -28,6 +28,7 @@ from accordant.model.system import (
     TimedOut,
 )
 from accordant.model.term import Var
+from accordant.report.text.linearizability import history_lines
 from accordant.report.text.sequence_diagram import Event, diagram
 from accordant.report.text.states import Painter, added, call, changes
 from accordant.verdict import Counterexample, Step, Trace
@@ -216,7 +217,7 @@ def trace_text(model: Model, trace: Trace, again: bool = False) -> str:
         effects = [str(change) for change in changes(before, after)] + added(before, after)
         lines += [" " * (width + 6) + effect for effect in effects]
         before = after
-    return "\n".join(lines)
+    return "\n".join((*lines, *history_lines(model, trace)))
 
 
 def trace_diagram(model: Model, trace: Trace, width: int = 100) -> str:

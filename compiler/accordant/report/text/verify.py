@@ -308,7 +308,8 @@ def _executions(report: Report) -> Iterator[str]:
     for checked in report.linearizabilities:
         if checked.misplaced is not None:
             yield ""
-            yield f"the marks of {checked.claim.name} do not explain the last output of this execution:"
+            name = checked.claim.name
+            yield f"the marks of {name} do not explain the last output of this execution:"
             yield from _told(report, checked.misplaced)
     hidden = [e for g in groups if g not in loud for e in g]
     if hidden:
