@@ -15,7 +15,6 @@ RULES: Mapping[str, str] = {
     "fact": "A fact about quorums holds for every number of nodes.",
     "action": "An action preserves every property.",
     "possible": "A goal remains reachable from every reachable state.",
-    "linearizable": "Requests and outputs behave like those of a sequential object.",
     "eventually": "A liveness property holds in every fair execution.",
     "scenario": "A scenario has a matching execution.",
     "inconsistent": "The assumptions of a spec are consistent.",
