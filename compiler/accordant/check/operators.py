@@ -7,7 +7,6 @@ from typing import cast
 
 from accordant.check import bounds, checked, integers, lists, maps, patterns, sets, temporal
 from accordant.check.failure import ERROR, agree, broken
-from accordant.check.mentions import mentions
 from accordant.check.mode import Mode
 from accordant.check.suggestions import NOTHING
 from accordant.check.surroundings import Surroundings
@@ -237,11 +236,10 @@ def _includes(place: Surroundings, node: tree.BinaryExpression) -> checked.Expre
 
 def base_of(place: Surroundings, node: tree.Expression, quorum: QuorumType) -> checked.Expression:
     """Return `s` in `Q of s`."""
-    declaration = place.symbols.declarations.names[quorum.name]
-    if isinstance(quorum.of, EnumType) and "total" in mentions(declaration):
+    if not isinstance(quorum.of, RoleType):
         return place.error(
             Code.BAD_THRESHOLD,
-            f"in a quorum of the enum {quorum.of}, `total` can't stand for the size of a set",
+            f"only a quorum of nodes can be taken of a set, and {quorum} counts {quorum.of}",
             node.span,
             "compare sizes directly: `2 * size({x in votes where x in s}) > size(s)`",
             (Label(quorum.span, "declared here"),),
