@@ -18,6 +18,7 @@ SPECS = [
     *sorted(path.relative_to(ROOT).as_posix() for path in (ROOT / "specs").rglob("*.accord")),
     "tests/specs/all_constructs.accord",
     "tests/specs/all_data.accord",
+    "tests/specs/all_systems.accord",
     *OWN,
 ]
 """Every spec of the house that compiles, relative to its root."""

@@ -121,6 +121,10 @@ and the other short forms."""
 WITH_DATA = 500_000
 """From this seed on there are lists, unions, maps as values, and types inside each other."""
 
+WITH_SYSTEMS = 2_000_000
+"""From this seed on there are links, clocks, quorums of a set, shared constants, `old`, `before`
+and `repeated`. One spec in four has the types of `WITH_DATA`."""
+
 
 class Declarations:
     """The declarations of one spec; equal seeds draw equal ones."""
@@ -181,7 +185,7 @@ class Declarations:
         self.scalars = self.simple + self.integers  # quantifiers range over the simple ones only
         self.record = Type("record", "Pair", (r.choice(self.scalars), r.choice(self.scalars)))
         self.nested: list[Type] = []
-        if self.seed >= WITH_DATA:
+        if self.seed >= WITH_DATA and (self.seed < WITH_SYSTEMS or self.seed % 4 == 0):
             self._declare_data()
         self.quorum_role = r.choice(self.role_names)
         threshold = r.choice(

@@ -16,7 +16,7 @@ from accordant_runtime.simulation.simulator import simulate
 from accordant_runtime.step import Step
 
 from tests.end_to_end.compiling import Built
-from tests.end_to_end.test_code_is_model import FAULTS
+from tests.end_to_end.test_code_is_model import FAULTS, drawn
 
 
 @dataclass
@@ -99,6 +99,7 @@ def observe(built: Built, runs: int, steps: int = 80) -> Observed:
     for seed in range(runs):
         witness = _Witness(built.model, observed)
         try:
+            cluster = drawn(module, cluster, seed)
             run = simulate(module, cluster, seed, steps=steps, faults=FAULTS, observer=witness)
         except ClusterError:  # what is assumed of constants can't be met
             break

@@ -13,7 +13,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
-from tests.end_to_end.data import Data
 from tests.end_to_end.declarations import (
     INT,
     WITH_PATTERNS,
@@ -26,9 +25,10 @@ from tests.end_to_end.declarations import (
     option,
     set_of,
 )
+from tests.end_to_end.systems import Systems
 
 
-class Generator(Data):
+class Generator(Systems):
     """Writes one spec; equal seeds write equal specs."""
 
     # --- statements --------------------------------------------------------------------------
@@ -394,6 +394,7 @@ class Generator(Data):
         readable: list[tuple[str, Type]] = [("self", role.type)]
         readable += [(v.name, v.type) for v in role.variables if v.kind != "ghost"]
         readable += [(other.name, other.type) for other in self.roles if other.single]
+        readable += self.ambient()
         return Place(tuple(readable), False, tuple(("self", state) for state in role.states))
 
     def _handler(
@@ -466,7 +467,7 @@ class Generator(Data):
             lines.append("    " + self._declaration(variable))
         for timer, types in role.timers:
             columns = ", ".join(f"k{i}: {t}" for i, t in enumerate(types))
-            lines.append(f"    timer {timer}" + (f"({columns})" if types else ""))
+            lines.append(f"    timer {timer}" + (f"({columns})" if types else "") + self.delay())
         if role.states and role.durable_state and not role.never_crashes:
             lines.append("    durable state")
         self.shared = list(self.functions)
@@ -516,6 +517,9 @@ class Generator(Data):
         needed = inner.parts[1] if inner.kind == "map" else inner
         if inner.kind == "map" and inner in self.nested:
             return text  # used as a whole
+        initial = [name for name, type_ in self.values() if type_ == inner]
+        if initial and self.chance(0.5):
+            return f"{text} = {initial[0]}"
         if needed.kind in ("enum", "tuple", "record", "union") or self.chance(0.3):
             value = self.constant(needed)
             assert value is not None
@@ -525,7 +529,8 @@ class Generator(Data):
         return text
 
     def _property(self, kind: str) -> str | None:
-        place = Place(tuple((v.name, v.type) for v in self.ghosts), True)
+        place = Place(tuple((v.name, v.type) for v in self.ghosts), True).plus(*self.values())
+        self.in_property = True
         bound: list[str] = []
         for _ in range(self.random.choice((1, 1, 2, 2, 3))):
             role_types = [role.type for role in self.roles]
@@ -540,7 +545,7 @@ class Generator(Data):
 
     def text(self) -> str:
         """Return the spec; empty if a message has a handler and no sender."""
-        functions = self._functions(Place((), False), "")
+        functions = self._functions(Place(tuple(self.values()), False), "")
         roles = ["\n".join(self._role_text(role)) for role in self.roles]
         # What is routed and never sent would be a handler without a sender: let someone send it.
         for message in self.messages:
@@ -550,6 +555,7 @@ class Generator(Data):
         found = [
             self._property("safety" if i % 2 == 0 else "invariant") for i in range(self.properties)
         ]
+        self.in_property = False
         owner = f" owned by {self.owner}" if self.owner else ""
         lines = [
             "protocol Random",
@@ -559,6 +565,7 @@ class Generator(Data):
             f"record Pair(first: {self.record.parts[0]}, second: {self.record.parts[1]})",
             "parameter f: 2 * f < total " + self.quorum_role,
             *(f"quorum {name} of {type_}: {limit}" for type_, name, limit in self.quorums),
+            *self.declarations(),
         ]
         if self.nested:
             key, value, item = self.union.parts
@@ -569,7 +576,8 @@ class Generator(Data):
                 f"fact meet: forall p, q: Many: exists n: {self.quorum_role}: n in p and n in q"
             )
         for message in self.messages:
-            lines.append(f"message {message.name}{_signature(message.fields)}")
+            words = self.links.get(message.name, "")
+            lines.append(f"message {message.name}{_signature(message.fields)} {words}".rstrip())
         for request, fields in self.requests:
             lines.append(f"request {request}{_signature(fields)}")
         for output, fields in self.outputs:

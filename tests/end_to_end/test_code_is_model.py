@@ -4,16 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import islice
+from random import Random
+from typing import Any
 
 import pytest
 from accordant_runtime.checking import Monitor
+from accordant_runtime.constants import draw_cluster
+from accordant_runtime.contract import Module, shared_fields
 from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.simulation.faults import Faults, Latency
 from accordant_runtime.simulation.simulator import simulate
 from msgspec.structs import replace
 
 from tests.end_to_end.compiling import Built, build
-from tests.end_to_end.declarations import WITH_DATA, WITH_INTEGERS, WITH_ROUTINES, WITH_SHORT_FORMS
+from tests.end_to_end.declarations import (
+    WITH_DATA,
+    WITH_INTEGERS,
+    WITH_ROUTINES,
+    WITH_SHORT_FORMS,
+    WITH_SYSTEMS,
+)
 from tests.end_to_end.specs import specs
 
 FAULTS = Faults(
@@ -25,7 +35,14 @@ FAULTS = Faults(
     down_range=(5, 30),
     torn=0.5,
     skew=0.1,
+    pause_interval=100,
 )
+
+
+def drawn(module: Module, cluster: Any, seed: int) -> Any:
+    """Return the cluster with random shared constants."""
+    free = shared_fields(module)
+    return draw_cluster(module, cluster, {}, Random(seed), free)[0] if free else cluster
 
 
 def mismatches(built: Built, seeds: range) -> Iterator[object]:
@@ -36,8 +53,8 @@ def mismatches(built: Built, seeds: range) -> Iterator[object]:
     sizes |= {quorum: 3, "f": 1}
     for seed in seeds:
         monitor = Monitor(model)
-        cluster = make_cluster(module, sizes)
         try:
+            cluster = drawn(module, make_cluster(module, sizes), seed)
             simulate(module, cluster, seed, steps=120, faults=FAULTS, observer=monitor)
         except ClusterError:  # what is assumed of constants can't be met
             return
@@ -52,13 +69,16 @@ def check(first: int, count: int, seeds: range) -> None:
 
 
 @pytest.mark.parametrize(
-    "first", [0, 1000, 50_000, WITH_INTEGERS, WITH_ROUTINES, WITH_SHORT_FORMS, WITH_DATA]
+    "first",
+    [0, 1000, 50_000, WITH_INTEGERS, WITH_ROUTINES, WITH_SHORT_FORMS, WITH_DATA, WITH_SYSTEMS],
 )
 def test_code_takes_the_steps_of_its_model(first: int) -> None:
     check(first, 12, range(2))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", [*range(10_000, 20_000, 1000), 51_000, 52_000])
+@pytest.mark.parametrize(
+    "first", [*range(10_000, 20_000, 1000), 51_000, 52_000, WITH_SYSTEMS + 1000]
+)
 def test_code_takes_the_steps_of_its_model_often(first: int) -> None:
     check(first, 100, range(3))

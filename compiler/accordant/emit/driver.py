@@ -14,7 +14,7 @@ from accordant.emit.wrap import wrap
 _ORDERS = {
     "at most once": "each send is delivered at most once",
     "fifo": (
-        "between two nodes, they are delivered once, in the order sent and without gaps, "
+        "delivery from one node to another is in the order sent, without duplicates or gaps, "
         "also across crashes"
     ),
 }

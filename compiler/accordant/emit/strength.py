@@ -16,14 +16,16 @@ class Strength(IntEnum):
     NOT = 4
     COMPARE = 5
     BIT_OR = 6
-    ADD = 7
-    MULTIPLY = 8
-    UNARY = 9
-    ATOM = 10
+    BIT_AND = 7
+    ADD = 8
+    MULTIPLY = 9
+    UNARY = 10
+    ATOM = 11
 
 
 OPERATORS: dict[type[ast.operator], tuple[str, Strength]] = {
     ast.BitOr: ("|", Strength.BIT_OR),
+    ast.BitAnd: ("&", Strength.BIT_AND),
     ast.Add: ("+", Strength.ADD),
     ast.Sub: ("-", Strength.ADD),
     ast.Mult: ("*", Strength.MULTIPLY),

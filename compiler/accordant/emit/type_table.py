@@ -31,7 +31,8 @@ def _entries(protocol: checked.Protocol, names: Names) -> Iterator[tuple[str, st
     for role in protocol.roles if len(protocol.roles) > 1 else ():
         yield names.identity(role.type), _form("node", literal(role.type.name))
     if protocol.integers:
-        nodes = checked.walk((protocol.roles, protocol.ghosts, protocol.properties))
+        assumed = protocol.assumptions if protocol.constants else ()
+        nodes = checked.walk((protocol.roles, protocol.ghosts, protocol.properties, assumed))
         literals = {node.value for node in nodes if isinstance(node, checked.IntValue)}
         yield "int", _form("integer", *map(str, sorted(literals)))
     yield from ((names.type(opaque), _form("opaque")) for opaque in protocol.opaques)

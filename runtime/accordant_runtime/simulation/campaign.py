@@ -13,10 +13,11 @@ from collections import Counter
 from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
-from typing import Final, Literal
+from typing import Any, Final, Literal
 
 from accordant_common.errors import AccordantError
 from accordant_common.workers.local import Processes
@@ -323,8 +324,14 @@ def _repeat(plan: Plan, module: Module, seed: int, monitor: Monitor | None) -> t
         return (f"the code raised {type(error).__name__}: {error}",)
 
 
+@lru_cache(maxsize=4)
+def _cluster(module: Module, sizes: tuple[tuple[str, int], ...]) -> Any:
+    """Return a cluster; finding shared constants for it may take too long to do for each seed."""
+    return make_cluster(module, dict(sizes))
+
+
 def _simulate(plan: Plan, module: Module, seed: int, monitor: Monitor | None, record: bool) -> Run:
-    cluster = make_cluster(module, plan.sizes)
+    cluster = _cluster(module, tuple(plan.sizes.items()))
     codec, roles = Codec(module), nodes(module, cluster)
     constants = {id: dict(values) for id, values in plan.constants.items()}
     if plan.choices:
