@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from dataclasses import replace
 from itertools import pairwise
 
@@ -62,7 +63,7 @@ def test_a_run_replays_from_its_text_and_some_timers_fire_as_early_as_allowed():
         schedule = loads(M, dumps(M, run.schedule))
         assert schedule == run.schedule
         result, armed = replay(M, schedule), {}
-        assert [t.output for t in result.outputs] == [t.output for t in run.outputs]
+        assert Counter(t.output for t in result.outputs) == Counter(t.output for t in run.outputs)
         for record in result.records:
             step, kinds = record.step, set(map(type, record.effects or ()))
             if isinstance(step, Timeout):

@@ -254,7 +254,7 @@ class _Converter:
     def shared(self, start: Structure) -> dict[str, Json]:
         """Return the shared constants, by name."""
         constants, found = shared_constants(self.module), {}
-        for variable in self.model.ghosts:
+        for variable in self.model.ghosts.variables:
             if variable.kind == "const":
                 data = self._constant(variable.stored, (), start)
                 if arity := len(constants[variable.name].arguments):
