@@ -8,6 +8,7 @@ of the model, and `Links.query` is the inverse.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import product
 
 from msgspec.structs import replace
 
@@ -19,6 +20,7 @@ from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
     INT,
+    ONE,
     TRUE,
     ZERO,
     Apply,
@@ -74,6 +76,18 @@ class Links:
     def term(self, query: Query) -> Term:
         """Return the formula or number that answers a query."""
         return query.term(self.relations, Names(variable.name for variable in query.variables))
+
+    def totals(self) -> Iterator[Term]:
+        """Yield the number of copies of each message, and the sum of each integer field.
+
+        Each is taken over all links, and for one sender, one receiver and one link.
+        """
+        for history, stand_in in self._stand_ins.items():
+            row = tuple(Var(f"y{i}", sort) for i, sort in enumerate(stand_in.arguments))
+            amounts = (variable for variable in row if variable.sort == INT)
+            for weight, kept in product((ONE, *amounts), ((), row[1:2], row[:1], row[:2])):
+                free = tuple(variable for variable in row if variable not in kept)
+                yield self.term(Query("sum", (Pattern(history, row, free, TRUE, weight),)))
 
     def query(self, term: Term) -> Query | None:
         """Return the query that a term answers, if there is one."""

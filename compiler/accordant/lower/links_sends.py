@@ -24,6 +24,7 @@ from accordant.model.system import Action, Content, Effect, Elements, Forged
 from accordant.model.term import (
     BOOL,
     FALSE,
+    INT,
     TRUE,
     Apply,
     Sort,
@@ -33,6 +34,7 @@ from accordant.model.term import (
     conjunction,
     equal,
     free_among,
+    subterms,
 )
 
 
@@ -111,6 +113,7 @@ class Sends:
             self._value(effect, *pair) for pair in zip(layout.fields, effect.fields, strict=True)
         ]
         receiver = None if isinstance(effect.receiver, Sort) else effect.receiver
+        receiver = receiver and self._named(effect, receiver, "to")
         shares = fifo and self._shares_links(effect)
         owner = effect.loops[0].variables if shares else number
         if (owner, target) not in self._shared:
@@ -153,6 +156,18 @@ class Sends:
             and _target(other) == _target(effect)
         )
 
+    def _named(self, effect: Effect, column: Term, hint: str) -> Term:
+        """Return a parameter for a column, where copies may be counted.
+
+        The prover needs a constant to tell that a count changes by exactly this row.
+        """
+        plain = isinstance(column, Var) or column.sort == BOOL or not _reads_state(column)
+        if plain or INT not in self._storage.shapes.sorts or free_among(effect.rounds, column):
+            return column
+        variable = self._names.fresh(hint, column.sort)
+        self.contents.append(Content.defining(variable, column))
+        return variable
+
     def _value(
         self, effect: Effect, field: FieldLayout, sent: Columns | Elements
     ) -> values.SymbolicValue:
@@ -162,7 +177,7 @@ class Sends:
         for each. So the set is named by a parameter, and so is the content of a stored option.
         """
         if not isinstance(sent, Elements):
-            return Parts(tuple(map(Scalar, sent)))
+            return Parts(tuple(Scalar(self._named(effect, column, field.name)) for column in sent))
         names, formula = self._names, sent.formula
         constant = not free_among(effect.rounds, formula)
 
@@ -195,6 +210,12 @@ def _is_set(names: Names, field: FieldLayout, value: SetValue) -> Callable[[Colu
         return values.is_set(field.member, row[0], value, names)
 
     return same
+
+
+def _reads_state(term: Term) -> bool:
+    """Whether a proof encodes a term by relations; functions to integers stay functions."""
+    atoms = (part for part in subterms(term) if isinstance(part, Apply))
+    return any(atom.sort != INT and atom.arguments for atom in atoms)
 
 
 def _target(effect: Effect) -> Sort:

@@ -6,7 +6,8 @@ is sound whichever are chosen, and the choice only decides whether a proof is fo
 
 **The rest of a sum.** The *keys* of a sum are ground tuples, made of the terms of the obligation.
 Its *rest* is its value less the summands at the distinct keys, so it is the sum over all other
-tuples. Sums over the same sorts have the same keys.
+tuples. Sums over the same sorts have the same keys. They come in *boxes*, each the product of some
+terms for each variable; only sums over pending messages have several (see `pending_keys`).
 
 **The sign lemma.** If a linear combination of such rests is positive, then the same combination of
 the summands is positive at some tuple that is no key; likewise if it is negative. It has these as
@@ -30,11 +31,13 @@ from itertools import chain, combinations, count, islice, permutations, product
 from math import prod
 from typing import Final, TypeAlias
 
-from accordant.model.forms import instantiate, negation_normal
+from accordant.model.forms import instantiate, negation_normal, numbered, rename
+from accordant.model.pending import POSITIONS
 from accordant.model.term import (
     BOOL,
     FALSE,
     INT,
+    ONE,
     TRUE,
     ZERO,
     Apply,
@@ -42,6 +45,7 @@ from accordant.model.term import (
     AtMost,
     Element,
     Equal,
+    Ite,
     Number,
     Quantified,
     Sort,
@@ -55,6 +59,7 @@ from accordant.model.term import (
     conjunction,
     disjunction,
     equal,
+    forall,
     free_variables,
     implication,
     ite,
@@ -63,6 +68,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.obligations import normal_form
+from accordant.prove.pending_keys import projections, touched
 from accordant.prove.sums import abstracted, is_plain, outermost_sums, witnesses_in
 
 
@@ -79,6 +85,9 @@ class Depth(IntEnum):
 
 Combination: TypeAlias = tuple[tuple[int, Sum], ...]
 """Sums over the same sorts, each with its factor."""
+
+_Box: TypeAlias = list[list[Term]]
+"""Terms for each variable of a sum."""
 
 _KEYS: Final = 36
 """Keys of one sum at most."""
@@ -121,12 +130,13 @@ class _Lemmas:
     ) -> None:
         self.found: list[Term] = []
         self._members, self._depth = members, depth
-        self._numbers = count(1)
+        self._numbers, self._bound = count(1), numbered("copy ")
         self._constants = set[Var]().union(*map(free_variables, own))
         self._terms: dict[Sort, dict[Term, None]] = {}
-        self._columns: dict[tuple[Sort, ...], list[list[Term]]] = {}
+        self._boxes: dict[tuple[Sort, ...], list[_Box]] = {}
         self._rests: dict[Term, Term] = {}
         self._gather(own, hypotheses)
+        self._copies = touched(own, self._is_ground)
         mine, others = self._ground(own), self._ground(hypotheses)
         if depth >= Depth.PAIRS:
             varying = [sum_ for sum_ in _sums([*mine[-1:], *others]) if _state(((1, sum_),))]
@@ -136,6 +146,8 @@ class _Lemmas:
             mine += self._iterated(mine)
             others += self._iterated(others)
         self._relate(mine, others, depth)
+        for sum_ in _sums([*mine, *others]):
+            self._counts_each(sum_)
 
     # --- the lemmas ---------------------------------------------------------------------------
 
@@ -148,20 +160,12 @@ class _Lemmas:
         """
         name = abstracted(sum_)
         if name not in self._rests:
-            columns = [
-                [
-                    (term, conjunction(negation(equal(term, other)) for other in column[:place]))
-                    for place, term in enumerate(column)
-                ]
-                for column in self._keys(sum_)
-            ]
             rest: Term = sum_
-            for key in product(*columns):
-                summand = _summand(sum_, [term for term, _ in key])
+            for key, is_new in _distinct(self._keys(sum_)):
+                summand = _summand(sum_, key)
                 if not isinstance(summand, Number | Apply):
                     summand = self._defined(summand)
-                counted = ite(conjunction(first for _, first in key), summand, ZERO)
-                rest = arithmetic("-", rest, counted)
+                rest = arithmetic("-", rest, ite(is_new, summand, ZERO))
             self._rests[name] = self._defined(rest)
         return self._rests[name]
 
@@ -176,10 +180,7 @@ class _Lemmas:
         total = _linear((factor, self._rest(sum_)) for factor, sum_ in combination)
         witness = [self._new(variable.sort) for variable in first.variables]
         summand = _linear((factor, _summand(sum_, witness)) for factor, sum_ in combination)
-        outside = disjunction(
-            conjunction(negation(equal(term, key)) for key in column)
-            for term, column in zip(witness, self._keys(first), strict=True)
-        )
+        outside = _outside(witness, self._keys(first))
         # The total has one sign only, so both cases can share the witness.
         for none, nowhere in (
             (at_most(total, ZERO), at_most(summand, ZERO)),
@@ -188,6 +189,17 @@ class _Lemmas:
             self._add(disjunction((none, conjunction((outside, negation(nowhere))))))
         if inner := self._ground([summand]):
             self._relate(inner, [], Depth.STEP)
+
+    def _counts_each(self, sum_: Sum) -> None:
+        """Add that a count of pending messages is positive if there is one.
+
+        Such a message is mostly under a quantifier, and then it is no key.
+        """
+        body = sum_.body
+        counts = isinstance(body, Ite) and (body.then, body.otherwise) == (ONE, ZERO)
+        if counts and POSITIONS.sort in _sorts(((1, sum_),)):
+            none = forall(sum_.variables, negation(children(body)[0]))
+            self._add(disjunction((at_most(ONE, sum_), rename(none, self._bound, {}))))
 
     def _support(self, sum_: Sum) -> None:
         """Add a key at which the summand is not zero, unless the sum is.
@@ -267,6 +279,9 @@ class _Lemmas:
         That changes neither the sums nor, since columns of one sort have the same keys, the rests.
         """
         sorts = _sorts(combination)
+        if POSITIONS.sort in sorts:  # its columns have keys of their own
+            yield combination
+            return
         orders = permutations(range(len(sorts)))
         fitting = (order for order in orders if tuple(sorts[i] for i in order) == sorts)
         for order in islice(fitting, _ORDERS if len(sorts) <= _ORDERS else 1):
@@ -285,7 +300,7 @@ class _Lemmas:
         waiting = _sums(given)
         for sum_ in waiting:
             if any(outermost_sums(sum_.body)):
-                keys = product(*self._keys(sum_))
+                keys = (key for box in self._keys(sum_) for key in product(*box))
                 inner = self._ground([_summand(sum_, key) for key in keys])
                 new = [one for one in inner if found.setdefault(_identity(one), one) is one]
                 waiting += _sums(new)
@@ -338,12 +353,18 @@ class _Lemmas:
             self._note(self._new(sort))
         return list(self._terms[sort])
 
-    def _keys(self, sum_: Sum) -> list[list[Term]]:
-        """Return the keys of a sum, as the terms of each column. They never change."""
+    def _keys(self, sum_: Sum) -> list[_Box]:
+        """Return the keys of a sum. They never change."""
         sorts = tuple(variable.sort for variable in sum_.variables)
-        if sorts not in self._columns:
-            self._columns[sorts] = _shortened([self._values(sort) for sort in sorts], _KEYS)
-        return self._columns[sorts]
+        if sorts not in self._boxes:
+            boxes = [[self._values(sort) for sort in sorts]]
+            if POSITIONS.sort in sorts:
+                boxes = [
+                    [self._values(sort) if term is None else [term] for sort, term in copy]
+                    for copy in projections(self._copies, sorts)[:_KEYS]
+                ]
+            self._boxes[sorts] = [_shortened(box, _KEYS) for box in boxes]
+        return self._boxes[sorts]
 
     def _instances(self, *terms: Term) -> Iterator[dict[Var, Term]]:
         free = frozenset[Var]().union(*map(free_variables, terms)) - self._constants
@@ -374,6 +395,29 @@ def _shortened(columns: list[list[Term]], most: int) -> list[list[Term]]:
     while length > 1 and prod(min(length, len(column)) for column in columns) > most:
         length -= 1
     return [column[:length] for column in columns]
+
+
+def _distinct(boxes: Sequence[_Box]) -> Iterator[tuple[list[Term], Term]]:
+    """Yield each key, and the formula that it differs from all keys before it."""
+    for number, box in enumerate(boxes):
+        for places in product(*(range(len(column)) for column in box)):
+            key = [column[place] for column, place in zip(box, places, strict=True)]
+            first = (
+                negation(equal(column[place], other))
+                for column, place in zip(box, places, strict=True)
+                for other in column[:place]
+            )
+            yield key, conjunction((*first, _outside(key, boxes[:number])))
+
+
+def _outside(row: Sequence[Term], boxes: Sequence[_Box]) -> Term:
+    return conjunction(
+        disjunction(
+            conjunction(negation(equal(term, key)) for key in column)
+            for term, column in zip(row, box, strict=True)
+        )
+        for box in boxes
+    )
 
 
 def _summand(sum_: Sum, key: Sequence[Term]) -> Term:

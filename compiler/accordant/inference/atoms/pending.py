@@ -15,7 +15,11 @@ from accordant.model.pending import Pattern, Query
 from accordant.model.system import Model
 from accordant.model.term import Apply, Sort, Term, Var, subterms
 
-_FIELDS = 3
+_PENDING = 14
+"""What `pending` costs more than `sent`. A lemma about what was sent stays true after the delivery,
+so it tends to need fewer others."""
+
+_FIELDS = 2
 """The most field values that `before` names in its two messages together."""
 
 _ORDERS = 400
@@ -34,8 +38,9 @@ def of_pending(model: Model) -> Iterator[Word]:
             if any(argument.sort in trivial for argument in given):
                 continue  # `_` says the same
             some, twice = (links.term(Query(kind, patterns)) for kind in ("some", "twice"))
-            yield structs.replace(word, term=some, cost=word.cost + 1, denied=word.denied + 2)
-            yield Word(word.formals, twice, word.cost + 2, "whole", denied=2 * EXISTS)
+            cost = word.cost + _PENDING
+            yield structs.replace(word, term=some, cost=cost, denied=word.denied - _PENDING // 2)
+            yield Word(word.formals, twice, cost, "whole", denied=2 * EXISTS)
             ends = patterns[0].row[:2]
             if signature.name in links.fifo and all(_has_ends(one, ends) for one in patterns):
                 on_links.setdefault(tuple(end.sort for end in ends), []).append((word, ends))
@@ -66,4 +71,4 @@ def _ahead(links: Links, one: Word, other: Word, ends: tuple[Term, ...]) -> Word
         for argument in atom.arguments
     )
     term = links.term(Query("ahead", links.patterns(one.term), second))
-    return Word(formals, term, 2 * PART + len(formals) + min(fixed, 2), "whole", 2 * EXISTS)
+    return Word(formals, term, 2 * PART - 2 + len(formals) + min(fixed, 2), "whole", 2 * EXISTS)

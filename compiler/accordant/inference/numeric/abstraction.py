@@ -168,6 +168,7 @@ class Abstraction:
             requests=tuple(map(self._signature, model.requests)),
             outputs=tuple(map(self._signature, model.outputs)),
             timers=(),
+            links=_mapped(model.links, self.symbols),
             clocks=None,
         )
 

@@ -17,12 +17,14 @@ from accordant.inference.atoms.atom import in_turn, liars
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.linear import coefficients, difference
 from accordant.inference.numeric.support import enumerable, finitely_supported, is_guarded
+from accordant.inference.pending import Links
 from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables, summed
 from accordant.inference.printing.implications import plainly
 from accordant.inference.shapes import tag_sorts
 from accordant.model.forms import instantiate, rebuild
 from accordant.model.layout import leaves
 from accordant.model.operations import get, length
+from accordant.model.pending import POSITIONS
 from accordant.model.sorts import MapSort
 from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import (
@@ -129,6 +131,7 @@ class Templates:
         if self.collections:
             self.conditions += self._made(filter(_relates, written), "written")
         self.quantities += self._made(self._sums(stored), "added")
+        self.quantities += self._made(Links(model).totals(), "added")
         self.quantities += self._made(self._conditional_sums(stored), "conditional")
 
     def atom(self, symbol: Symbol) -> Apply:
@@ -314,7 +317,9 @@ def _expressions(model: Model) -> Iterator[Term]:
 def _precondition(action: Action) -> Term:
     """Return what a handler's guard requires besides its message."""
     parts = conjuncts(action.enabling)
-    return conjunction(p for p in parts if not any(s.is_history for s in symbols_of(p)))
+    network = (s for s in symbols_of(action.guard) if s.is_history or POSITIONS.sort in s.arguments)
+    ignored = {*network, POSITIONS.zero}
+    return conjunction(p for p in parts if ignored.isdisjoint(symbols_of(p)))
 
 
 def _is_quantity(term: Term) -> bool:

@@ -24,12 +24,27 @@ from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.rigid import all_sets, constants, rigid_structure
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure, machine
+from accordant.inference.pending import has_position
 from accordant.inference.sampling.free_quorums import freed, of_nodes
 from accordant.inference.sampling.sets import making
+from accordant.inference.sampling.sizes import ON_LINKS
+from accordant.model.forms import instantiate
 from accordant.model.layout import Flat, leaves
 from accordant.model.sorts import RoleSort, SetSort
 from accordant.model.system import Action, Crashed, Model, Update
-from accordant.model.term import BOOL, FALSE, Apply, Sort, Symbol, Var
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    Apply,
+    Sort,
+    Symbol,
+    Var,
+    conjunction,
+    conjuncts,
+    exists,
+    free_variables,
+    negation,
+)
 from accordant.modelcheck.assumed import assumed_constants
 from accordant.modelcheck.constants import fitting
 from accordant.modelcheck.scope import Scope, carriers, is_sized, most_faulty
@@ -131,7 +146,8 @@ def beginning(model: Model, scope: Scope, seed: int, native: bool = True) -> Sta
         for d in model.sorts_of(SetSort)
         if not all_sets(d.element, first[0].carriers, limit=_SETS)
     ]
-    model = replace(model, actions=(*model.actions, *making(model, lacking)))
+    actions = (_frugal(model, scope, action) for action in model.actions)
+    model = replace(model, actions=(*actions, *making(model, lacking)))
     if native:
         from accordant.native.build import NoCompiler
 
@@ -140,6 +156,23 @@ def beginning(model: Model, scope: Scope, seed: int, native: bool = True) -> Sta
         except NoCompiler:
             pass
     return _Evaluated(model, first)
+
+
+def _frugal(model: Model, scope: Scope, action: Action) -> Action:
+    """Return an action that picks the least possible value of each sort that is `ON_LINKS` long."""
+    if model.positions is None:
+        return action
+    picked = {v for choice in action.choices for v in choice.variables}.intersection(action.fresh)
+    least = []
+    for variable in sorted(picked, key=lambda v: v.name):
+        if scope.size(variable.sort.name) >= ON_LINKS:
+            parts = (p for p in conjuncts(action.above) if variable in free_variables(p))
+            own = conjunction(p for p in parts if not has_position(model, free_variables(p)))
+            lower = Var(f"below {variable.name}", variable.sort)
+            below = Apply(model.orders[variable.sort], (lower, variable))
+            better = conjunction((below, instantiate(own, {variable: lower})))
+            least.append(negation(exists((lower,), better)))
+    return replace(action, guard=conjunction((action.guard, *least)))
 
 
 def sample_of(model: Model, states: Sequence[Structure]) -> Sample:

@@ -20,7 +20,7 @@ from math import prod
 from accordant.finite.rigid import constants
 from accordant.inference.keys import keys
 from accordant.model.sorts import DeclaredSort, OpaqueSort, OrderedSort, RoleSort
-from accordant.model.system import Model
+from accordant.model.system import Model, QuorumLayout, quantities
 from accordant.model.term import Sort
 from accordant.modelcheck.scope import (
     Scope,
@@ -46,6 +46,13 @@ _GROUNDED, _SAMPLED = 5_000, 130_000
 
 _LEAN = ((2, 4, 1), (3, 3, 1), (2, 4, 2))
 """Nodes, values of the other ordered sorts, and opaque values in lean instances."""
+
+_CAPACITY, _LONGEST_LINK = 2, 4
+"""Positions on a link in the first instance, where two show an order, and at most."""
+
+ON_LINKS = 9
+"""Values of an ordered sort in a sample with links and two nodes of each role. Its steps pick the
+least values that they can, since a protocol may need a new one for every delivery."""
 
 _QUORUMS = 3
 """Quorums of each kind where only the facts are known of them."""
@@ -75,15 +82,19 @@ def affordable(model: Model, scope: Scope) -> Scope:
 def samples(model: Model, scope: Scope) -> list[Scope]:
     """Return the instances of which to take samples."""
     sizes = dict(scope.sizes)
+    pairs = all(sizes[d.sort.name] <= 2 for d in model.sorts_of(RoleSort))
+    long = pairs and model.positions is not None
 
     def more_nodes(declaration: DeclaredSort) -> int:
         return sizes[declaration.sort.name] + 1
 
     def more_values(declaration: DeclaredSort) -> int:
         size = sizes[declaration.sort.name]
+        if declaration.sort == model.positions:
+            return _LONGEST_LINK
         if isinstance(declaration, OrderedSort):
-            return max(_LONGEST, size + 1)
-        return size + (isinstance(declaration, RoleSort) and not model.quorums)
+            return max(ON_LINKS if long else _LONGEST, size + 1)
+        return size + (isinstance(declaration, RoleSort) and not (model.quorums or long))
 
     def fewer_nodes(declaration: DeclaredSort) -> int:
         return max(
@@ -104,13 +115,15 @@ def deep(model: Model, scope: Scope) -> list[Scope]:
     """
 
     def size(long: DeclaredSort, declaration: DeclaredSort) -> int:
+        if declaration.sort == model.positions:
+            return _CAPACITY + 1
         if isinstance(declaration, OrderedSort):
             return _LONGEST if declaration == long else 4
         return (
             1 if isinstance(declaration, OpaqueSort) else max(3, scope.size(declaration.sort.name))
         )
 
-    ordered = model.sorts_of(OrderedSort)
+    ordered = [d for d in model.sorts_of(OrderedSort) if d.sort != model.positions]
     found = (_scope(model, partial(size, long)) for long in ordered if len(ordered) > 1)
     return [as_proofs_see(model, one) for one in found if one is not None and scope.free_quorums]
 
@@ -137,6 +150,7 @@ def greater(model: Model, scope: Scope) -> Iterator[Scope]:
         (name, size)
         for name, size in scope.sizes
         if 1 < size < most.of(model.sort(name)) and scope.free_quorums
+        if Sort(name) != model.positions or size < _LONGEST_LINK
     ]
     every, found = scope, []
     for name, size in sorted(room, key=lambda pair: pair[1] - 2 * (Sort(pair[0]) in model.orders)):
@@ -153,7 +167,8 @@ def lean(model: Model, scope: Scope) -> Iterator[Scope]:
 
     There are none where all ordered sorts can be long at once.
     """
-    ordered = [name for name, size in scope.sizes if Sort(name) in model.orders and size > 1]
+    declared = model.orders.keys() - {model.positions}
+    ordered = [name for name, size in scope.sizes if Sort(name) in declared and size > 1]
     whole = {**dict(scope.sizes), **dict.fromkeys(ordered, _LONGEST)}
     if not scope.free_quorums or _cells(model, whole) <= _GROUNDED:
         return
@@ -188,13 +203,25 @@ def around(model: Model, scope: Scope) -> Scope | None:
 
 
 def _size(model: Model, declaration: DeclaredSort) -> int:
+    if declaration.sort == model.positions:
+        return _CAPACITY
     if isinstance(declaration, OrderedSort):
-        return 4 if declaration.owner is not None else 3
+        return 3 if declaration.owner is None else 4 + bool(model.positions)
     if any(byzantine.role == declaration.sort for byzantine in model.byzantine):
         return 4  # mostly less than a third may be faulty
-    if any(q.of == declaration.sort for q in model.quorums):
+    # Links grow with the square of the nodes, so only quorums that can differ get a third one.
+    quorums = (q for q in model.quorums if not (model.positions and _is_everyone(q)))
+    if any(q.of == declaration.sort for q in quorums):
         return 3
     return 3 if isinstance(declaration, RoleSort) and _spoken_of(model, declaration.sort) > 2 else 2
+
+
+def _is_everyone(quorum: QuorumLayout) -> bool:
+    """Whether the only quorum of three nodes is all of them."""
+    named = {q.name for q in quantities(quorum.threshold) if q.kind != "size"}
+    if quorum.met or quorum.base or named != {quorum.of.name}:
+        return False
+    return len(quorum_sets(quorum, Scope(((quorum.of.name, 3),), ()))) == 1
 
 
 def _spoken_of(model: Model, sort: Sort) -> int:
