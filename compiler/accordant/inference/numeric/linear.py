@@ -44,8 +44,8 @@ def difference(left: Term, right: Term) -> dict[Term, int]:
 
 def comparison(form: Mapping[Term, int], constant: int, *, exact: bool) -> Term:
     """Return `form <= constant` or `form = constant`, without negative coefficients."""
-    left = total((term, c) for term, c in form.items() if c > 0)
-    right = total((term, -c) for term, c in form.items() if c < 0)
+    left = _total((term, c) for term, c in form.items() if c > 0)
+    right = _total((term, -c) for term, c in form.items() if c < 0)
     if left == ZERO:
         return equal(right, Number(-constant)) if exact else at_most(Number(-constant), right)
     if constant == -1 and not exact:
@@ -74,7 +74,7 @@ def merged(form: Mapping[Term, int]) -> dict[Term, int]:
         body, factor = first
         if others:
             factor = 1 if factor > 0 else -1
-            body = total((term, c * factor) for term, c in summands.items() if c * factor > 0)
+            body = _total((term, c * factor) for term, c in summands.items() if c * factor > 0)
             for term, c in summands.items():
                 if c * factor < 0:
                     body = arithmetic("-", body, arithmetic("*", term, Number(abs(c))))
@@ -87,7 +87,7 @@ def _has_one_order(term: Sum) -> bool:
     return len({variable.sort for variable in term.variables}) == len(term.variables)
 
 
-def total(parts: Iterable[tuple[Term, int]]) -> Term:
+def _total(parts: Iterable[tuple[Term, int]]) -> Term:
     """Return the sum of multiples of terms."""
     found: Term = ZERO
     for term, c in parts:

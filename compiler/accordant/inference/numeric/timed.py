@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import combinations, islice, product
-from typing import Final, NamedTuple, cast
+from typing import Final, cast
 
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import carrier
@@ -24,7 +24,7 @@ from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
 from accordant.inference.numeric.frames import Samples, row_rank
 from accordant.inference.numeric.linear import comparison, difference
 from accordant.inference.numeric.templates import Template
-from accordant.inference.numeric.windows import Window, has_clock, windows, within
+from accordant.inference.numeric.windows import Use, Window, has_clock, windows, within
 from accordant.model.forms import instantiate, replace
 from accordant.model.sorts import OpaqueSort
 from accordant.model.term import (
@@ -62,7 +62,8 @@ _EVIDENCE: Final = 3
 """A clause counts only if so many rows would break it, were one literal independent."""
 
 
-class _Literal(NamedTuple):
+@dataclass(frozen=True, slots=True, eq=False)
+class _Literal:
     """A conjunction of `parts`, for some values of the variables that are not the frame's."""
 
     parts: tuple[Term, ...]
@@ -91,12 +92,22 @@ class TimedMiner:
     def mine(self, level: int) -> list[Candidate]:
         """Return the candidates of one level. Raises `OutOfTime`."""
         found: list[Candidate] = []
-        for window in (window for window in self.windows if window.relied_on):
-            if level == PLAIN:
-                found += self._frame(window).lengths()
-                found += self._of_quorums(window)
-            for extra in (None, *(self._extras(window) if level == GUARDED else ())):
-                found += self._frame(window, extra).candidates(level)
+        first = max((window.use for window in self.windows), default=Use.AWAITED)
+        for window in self.windows:
+            own = PLAIN if window.use == first else GUARDED
+            if window.use == Use.AWAITED or own > level:
+                continue
+            if own == level:
+                found += self._frame(window).lengths(level)
+            if window.is_asked:
+                continue
+            if own == level:
+                found += self._frame(window).candidates((1, 2), level)
+                found += self._of_quorums(window, level)
+            else:
+                found += self._frame(window).candidates((3,), level)
+            for extra in self._extras(window) if level == GUARDED else ():
+                found += self._frame(window, extra).candidates((1, 2), level)
         return [candidate for candidate in found if self.templates.can_state(candidate.lemma)]
 
     def _frame(self, window: Window, extra: Sort | None = None) -> _Frame:
@@ -108,7 +119,7 @@ class TimedMiner:
         """Yield the sorts of one further variable: another node that waits, or a stored value."""
         model = self.templates.model
         others = {v.sort for v in window.variables if v != window.node}
-        waiting = (other.node.sort for other in self.windows if not other.relied_on)
+        waiting = (other.node.sort for other in self.windows if other.use == Use.AWAITED)
         stored = {v.sort for t in self.templates.conditions for v in t.formals}
         values = (d.sort for d in model.sorts_of(OpaqueSort) if d.sort in stored)
         for sort in dict.fromkeys((*waiting, *values)):
@@ -129,7 +140,7 @@ class TimedMiner:
         slow, fast = self.layout.rates
         return at_most(remaining(window.node, window.end, fast), remaining(node, end, slow))
 
-    def _of_quorums(self, window: Window) -> Iterator[Candidate]:
+    def _of_quorums(self, window: Window, level: int) -> Iterator[Candidate]:
         """Yield that what holds of the sender of a grant holds of all members of some quorum."""
         model, frame = self.templates.model, self._frame(window)
         for member, grant, sender in dict.fromkeys(window.quorums):
@@ -161,7 +172,7 @@ class TimedMiner:
                 if frame.implies(stronger):
                     facts, lemma = [*facts, fact], stronger
             if lemma is not None:
-                yield Candidate((*frame.given, *window.options, frame.inside), lemma, PLAIN)
+                yield Candidate((*frame.given, *window.options, frame.inside), lemma, level)
 
     def _is_about(self, part: Term, node: Var, window: Window, read: set[Symbol]) -> bool:
         """Whether a formula is about the state on which `node` decides to grant a window."""
@@ -189,16 +200,26 @@ class _Frame:
         inside, outside = self._drawn()
         self._rows = [*inside, *outside]
         self._every, self._inside = (1 << len(self._rows)) - 1, (1 << len(inside)) - 1
-        self._options = [self._literal(option) for option in window.options]
+        conditions = [*islice(self._conditions(), _CONDITIONS)] if inside else []
+        phases = [c for c in conditions if any(s.kind == "phase" for s in symbols_of(c))]
+        running = [negation(phase) for phase in phases if not self._is_local(phase)]
+        self._options = [*map(self._literal, (*window.options, *running[:2]))]
         self._literals: list[_Literal] = []
-        for condition in islice(self._conditions(), _CONDITIONS) if inside else ():
-            literal = self._literal(condition)
-            self._literals += (
-                literal,
-                _Literal((negation(condition),), self._every ^ literal.rows),
-            )
-        timed = dict.fromkeys((*self._outlasted(), *self._overlapping()))
-        self._literals += (self._literal(*parts) for parts in timed)
+        for condition in conditions:
+            holds = self._literal(condition)
+            self._literals.append(holds)
+            if condition not in phases:
+                self._literals.append(_Literal((negation(condition),), self._every ^ holds.rows))
+        self._remote = [one for one in self._literals if not self._is_local(one.parts[0])]
+        for parts in dict.fromkeys(self._outlasted()):
+            self._literals.append(self._literal(*parts))
+            self._remote.append(self._literals[-1])
+        self._alone = [self._literal(*parts) for parts in dict.fromkeys(self._overlapping())]
+
+    def _is_local(self, condition: Term) -> bool:
+        """Whether a condition reads no state but that of the window's own node."""
+        atoms = (a for a in subterms(condition) if isinstance(a, Apply) and a.symbol.mutable)
+        return all(atom.arguments[:1] == (self._window.node,) for atom in atoms)
 
     # --- rows and literals --------------------------------------------------------------------
 
@@ -247,11 +268,11 @@ class _Frame:
         return _Literal(parts, int("0" + "".join(bits), 2))
 
     def _instances(self, templates: Iterable[Template]) -> Iterator[Term]:
+        times = {v for v in free_variables(self._window.end) if v.sort == INT}
+        variables = [v for v in self._variables if v not in times]
         for template in templates:
             if symbols_of(template.term) and not has_clock(template.term):
-                choices = (
-                    [v for v in self._variables if v.sort == f.sort] for f in template.formals
-                )
+                choices = ([v for v in variables if v.sort == f.sort] for f in template.formals)
                 yield from (
                     template.at(row) for row in product(*choices) if len({*row}) == len(row)
                 )
@@ -289,7 +310,7 @@ class _Frame:
         """Yield that another node of the same role is within some window too."""
         own, reading = self._window.node, self._miner.layout.reading
         for other in self._miner.windows:
-            if other.relied_on and other.node.sort == own.sort:
+            if other.use >= self._window.use and not other.is_asked and other.node.sort == own.sort:
                 correct = self._miner.templates.correct(other.variables)
                 for options in dict.fromkeys(((), other.options)):
                     for node, end, *rest in self._placed(
@@ -321,7 +342,7 @@ class _Frame:
         holds = self._samples.function(implication(premise, formula), self._variables)
         return all(holds(state, *row) for state, row in self._rows[: self._inside.bit_count()])
 
-    def lengths(self) -> Iterator[Candidate]:
+    def lengths(self, level: int) -> Iterator[Candidate]:
         """Yield that the window ends at most a constant after the present."""
         window = self._window
         now = self._miner.layout.reading(window.node)
@@ -333,39 +354,33 @@ class _Frame:
         tighter: tuple[Candidate, ...] = ()
         for bound in sorted(n for n in constants if n >= longest)[:4]:
             conclusion = comparison(form, bound - constant, exact=False)
-            tighter = (Candidate(self.given, conclusion, PLAIN, tighter),)
+            tighter = (Candidate(self.given, conclusion, level, tighter),)
             yield tighter[0]
 
     def clauses(self, most: int) -> Iterator[_Clause]:
         """Yield the minimal clauses with up to `most` literals besides options, shortest first."""
-        every = (*self._options, *self._literals)
-        options = range(len(self._options))
-        subsets = [some for size in range(len(options) + 1) for some in combinations(options, size)]
-        empty: list[set[int]] = []
-        possible: list[tuple[int, ...]] = [()]
-        for _ in range(most if self._inside else 0):
-            longer = [
-                (*some, last)
-                for some in possible
-                for last in range(some[-1] + 1 if some else len(options), len(every))
-            ]
-            possible = []
-            for some in longer:
-                self._miner.deadline.check()
-                rows = self._where(every[i] for i in some)
-                if rows & self._inside:
-                    possible.append(some)
-                for chosen in subsets:
-                    both = rows & self._where(every[i] for i in chosen)
-                    numbers = {*chosen, *some}
-                    if both & self._inside or any(known <= numbers for known in empty):
-                        continue
-                    if not self._where(every[i] for i in chosen) & self._inside:
-                        continue
-                    empty.append(numbers)
-                    own, literals = (tuple(every[i] for i in part) for part in (chosen, some))
-                    if self._is_evident(own, literals):
-                        yield _Clause(own, literals, not both)
+        options = [
+            some
+            for size in range(len(self._options) + 1)
+            for some in combinations(self._options, size)
+            if self._where(some) & self._inside
+        ]
+        groups = [(one,) for one in self._alone] + [
+            some
+            for size in range(1, most + 1)
+            for some in combinations(self._literals if size < 3 else self._remote, size)
+        ]
+        empty: set[tuple[tuple[_Literal, ...], tuple[_Literal, ...]]] = set()
+        for literals, chosen in product(groups, options):
+            self._miner.deadline.check()
+            rows = self._where((*chosen, *literals))
+            if rows & self._inside:
+                continue
+            empty.add((chosen, literals))
+            smaller = [(fewer, literals) for fewer in _without_one(chosen)]
+            smaller += ((chosen, fewer) for fewer in _without_one(literals))
+            if empty.isdisjoint(smaller) and self._is_evident(chosen, literals):
+                yield _Clause(chosen, literals, not rows)
 
     def _where(self, literals: Iterable[_Literal]) -> int:
         rows = self._every
@@ -382,13 +397,13 @@ class _Frame:
             for one in literals
         )
 
-    def candidates(self, level: int) -> Iterator[Candidate]:
-        """Yield the clauses of one level, each with a weaker one in case it is not inductive."""
-        for clause in self.clauses(2 if level == PLAIN else 3):
+    def candidates(self, sizes: Sequence[int], level: int) -> Iterator[Candidate]:
+        """Yield the clauses of some sizes, each with a weaker one in case it is not inductive."""
+        for clause in self.clauses(max(sizes)):
             parts = [part for literal in clause.literals for part in literal.parts]
             if not {*self._extra} <= frozenset[Var]().union(*map(free_variables, parts)):
                 continue
-            if level == GUARDED and len(clause.literals) < 3 and not self._extra:
+            if len(clause.literals) not in sizes:
                 continue
             every = (*clause.options, *clause.literals)
             symbols = [symbols_of(conjunction(literal.parts)) for literal in every]
@@ -400,6 +415,11 @@ class _Frame:
             timed = [] if timeless else [self.inside]
             strong = Candidate((*self.given, *options, *timed, *premises), negation(last), level)
             yield strong
-            weak = (*self.given, *self._window.options, self.inside, *premises)
+            options = [*dict.fromkeys((*options, *self._window.options))]
+            weak = (*self.given, *options, self.inside, *premises)
             if weak != strong.given:
                 yield Candidate(weak, strong.conclusion, level, (strong,))
+
+
+def _without_one(some: tuple[_Literal, ...]) -> Iterator[tuple[_Literal, ...]]:
+    return (some[:i] + some[i + 1 :] for i in range(len(some)))

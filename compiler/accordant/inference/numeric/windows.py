@@ -8,13 +8,14 @@ back through assignments by weakest preconditions. This is a heuristic; see `tim
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import IntEnum
 from itertools import islice, product
 from typing import Final, TypeAlias
 
 from accordant.inference.atoms.atom import occurrences
-from accordant.inference.numeric.linear import difference, total
+from accordant.inference.numeric.linear import coefficients, difference
 from accordant.inference.numeric.templates import Templates
 from accordant.model.clocks import rounded
 from accordant.model.forms import (
@@ -33,6 +34,7 @@ from accordant.model.term import (
     INT,
     ONE,
     TRUE,
+    ZERO,
     And,
     Apply,
     AtMost,
@@ -66,12 +68,19 @@ _WINDOWS, _DEPTH, _OPTIONS = 24, 3, 4
 """The most windows, the most steps by which one is followed back, and the most options of one."""
 
 
+class Use(IntEnum):
+    """How a spec uses a window: a step waits for its end, happens in it, or a claim is about it."""
+
+    AWAITED = 0
+    TESTED = 1
+    CLAIMED = 2
+
+
 @dataclass(eq=False)
 class Window:
     """The time while `node.now < end`, for the rows of the `source` atoms.
 
-    `options` are further conditions under which the spec looks at it. It is `relied_on` if a step
-    or a violation happens within it; other windows are only waited out. `quorums`: it opens when a
+    `options` are further conditions under which the spec looks at it. `quorums`: it opens when a
     quorum's members each have a window, given with the relation of members and the member's name.
     """
 
@@ -79,8 +88,13 @@ class Window:
     end: Term
     source: tuple[Apply, ...]
     options: tuple[Term, ...]
-    relied_on: bool
+    use: Use
     quorums: list[tuple[Symbol, Window, Term]] = field(default_factory=list)
+
+    @property
+    def is_asked(self) -> bool:
+        """Whether its node has only sent a message about it, so that nothing is promised yet."""
+        return any(a.symbol.kind == "sent" and a.arguments[0] == self.node for a in self.source)
 
     @property
     def variables(self) -> tuple[Var, ...]:
@@ -109,9 +123,13 @@ class _Finder:
 
     def run(self) -> list[Window]:
         for property_ in self._model.properties:
-            self._seed(negation(property_.formula), ())
+            self._seed(negation(property_.formula), (), Use.CLAIMED)
+        self._follow_all()
         for action in self._actions:
-            formulas = [TRUE, *(negation(assertion.formula) for assertion in action.assertions)]
+            for assertion in action.assertions:
+                violated = conjunction((action.enabling, negation(assertion.formula)))
+                self._seed(_inlined(action, violated), _contents(action), Use.CLAIMED)
+            formulas: list[Term] = [TRUE]
             for update in action.updates:
                 if update.symbol.result == BOOL:
                     formulas.append(update.value)
@@ -119,15 +137,18 @@ class _Finder:
                     formulas += (condition for condition, _ in branches(update.value, TRUE))
             for formula in dict.fromkeys(formulas):
                 whole = conjunction((action.enabling, formula))
-                self._seed(_inlined(action, whole), _contents(action))
+                self._seed(_inlined(action, whole), _contents(action), Use.TESTED)
+        self._follow_all()
+        return [*self._found.values()]
+
+    def _follow_all(self) -> None:
         done = 0
         for _ in range(_DEPTH):
             waiting, done = [*self._found.values()][done:], len(self._found)
             for window, action in product(waiting, self._actions):
                 self._follow(window, action)
-        return [*self._found.values()]
 
-    def _seed(self, formula: Term, known: _Case) -> None:
+    def _seed(self, formula: Term, known: _Case, use: Use) -> None:
         """Add a window for each comparison with a clock in a formula."""
         timed = [part for part in conjuncts(formula) if has_clock(part)]
         for part in timed:
@@ -136,10 +157,12 @@ class _Finder:
             for case in self._cases(lift_conditionals(part), True):
                 for literal in case:
                     if (found := _compared(literal)) is not None:
-                        node, end, within = found
-                        self._add((node, end), (*case, *rest, *known), within)
+                        node, end, inside = found
+                        self._add(
+                            (node, end), (*case, *rest, *known), use if inside else Use.AWAITED
+                        )
                     elif isinstance(literal, Quantified) and has_clock(literal):
-                        self._seed(negation(literal), known)
+                        self._seed(negation(literal), known, Use.AWAITED)
 
     def _follow(self, window: Window, action: Action) -> None:
         """Add the windows from which an action makes this one."""
@@ -169,17 +192,17 @@ class _Finder:
                 heads = [replace(head, general) for head in mark.arguments]
                 if heads != [*mark.arguments]:
                     others = tuple(one for one in literals if one != equation)
-                    self._add(heads, others, window.relied_on, messages[:1])
-            self._add(mark.arguments, literals, window.relied_on, messages[:1])
+                    self._add(heads, others, window.use, messages[:1])
+            self._add(mark.arguments, literals, window.use, messages[:1])
             for member, node, condition in _quorum_conditions(literals):
                 for each in self._cases(condition, True):
                     source = [atom for atom in each if isinstance(atom, Apply)] or messages[:1]
                     heads = [*mark.arguments, node]
-                    if found := self._add(heads, (*each, *literals), window.relied_on, source):
+                    if found := self._add(heads, (*each, *literals), window.use, source):
                         window.quorums.append((member, *found))
 
     def _add(
-        self, heads: Sequence[Term], case: _Case, relied_on: bool, required: Sequence[Term] = ()
+        self, heads: Sequence[Term], case: _Case, use: Use, required: Sequence[Term] = ()
     ) -> tuple[Window, Term] | None:
         """Add the window of a node and an end, the first `heads`, in one case.
 
@@ -189,10 +212,11 @@ class _Finder:
         if terms is None:
             return None
         (node, end, *_), literals = terms[: len(heads)], terms[len(heads) :]
+        end = _written(coefficients(end))
         source = self._source(node, end, literals[: len(required)], literals)
         if source is None or has_clock(end) or isinstance(end, Number):
             return None
-        variables = Window(node, end, source, (), relied_on).variables
+        variables = Window(node, end, source, (), use).variables
         names: dict[Var, Term] = {v: Var(f"window #{i}", v.sort) for i, v in enumerate(variables)}
         options = [
             instantiate(literal, names)
@@ -208,10 +232,10 @@ class _Finder:
             if len(self._found) >= _WINDOWS or not all(map(self._templates.is_sayable, key[1:])):
                 return None
             atoms = tuple(atom for atom in key[2:] if isinstance(atom, Apply))
-            self._found[key] = Window(key[0], key[1], atoms, (), False)
+            self._found[key] = Window(key[0], key[1], atoms, (), Use.AWAITED)
         window = self._found[key]
-        if relied_on and not window.relied_on:
-            window.relied_on, window.options = True, tuple(dict.fromkeys(options))[:_OPTIONS]
+        if use > window.use:
+            window.use, window.options = use, tuple(dict.fromkeys(options))[:_OPTIONS]
         return window, instantiate(terms[len(heads) - 1], names)
 
     def _source(
@@ -306,13 +330,19 @@ def _compared(literal: Term) -> tuple[Term, Term, bool] | None:
     factor = form.pop(timed[0])
     if factor > 0:  # factor * now <= -form, that is, factor * now < 1 - form
         form = {term: -c for term, c in form.items()}
-    constant = form.pop(ONE, 0) + (factor > 0) + abs(factor) - 1
-    end = total((term, c) for term, c in form.items() if c > 0)
-    for term, c in form.items():
-        end = arithmetic("-", end, arithmetic("*", term, Number(-c))) if c < 0 else end
-    end = arithmetic("-" if constant < 0 else "+", end, Number(abs(constant)))
-    end = arithmetic("//", end, Number(abs(factor)))
+    form[ONE] = form.get(ONE, 0) + (factor > 0) + abs(factor) - 1
+    end = arithmetic("//", _written(form), Number(abs(factor)))
     return clock.arguments[0], end, (factor > 0) == (atom is literal)
+
+
+def _written(form: Mapping[Term, int]) -> Term:
+    """Return a linear form as a term, with the constant last."""
+    parts = sorted(form.items(), key=lambda part: (part[0] == ONE, part[1] < 0))
+    found: Term = ZERO
+    for term, factor in parts:
+        multiple = arithmetic("*", term, Number(abs(factor)))
+        found = arithmetic("-" if factor < 0 else "+", found, multiple)
+    return found
 
 
 def within(reading: Term, end: Term) -> Term:
