@@ -102,6 +102,13 @@ class LiveState:
         for symbol, values in new:
             self._add(symbol, values)
 
+    def replace(self, symbol: Symbol, rows: LiveRelation | LiveFunction) -> None:
+        """Keep a symbol in other rows, which have the same content."""
+        if isinstance(rows, LiveRelation):
+            self._relations[symbol] = rows
+        else:
+            self._functions[symbol] = rows
+
     def freeze(self) -> Structure:
         """Return the state as a structure that stays as it is."""
         return Structure(

@@ -49,6 +49,7 @@ from accordant.model.layout import (
 from accordant.model.layout import (
     symbols_in as symbols_in,
 )
+from accordant.model.pending import POSITIONS
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,
@@ -64,9 +65,11 @@ from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, children
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.checking.shared import SharedRows, initial_integers
 from accordant_runtime.contract import Message, Module, NodeId, Role
 from accordant_runtime.integers import show
 from accordant_runtime.membership import parameters
+from accordant_runtime.shared import shared_constants
 from accordant_runtime.types import Types
 
 Rows: TypeAlias = dict[Symbol, dict[Row, Hashable]]
@@ -111,10 +114,10 @@ class _Plain:
 
 @dataclass(frozen=True, slots=True)
 class _Taken:
-    """A step that was taken, and the changes that undo it."""
+    """A step and the changes that undo it. A tick has no action, and the clocks as arguments."""
 
-    action: Action
-    arguments: Mapping[Var, Hashable]
+    action: Action | None
+    arguments: Any
     undo: Mapping[Symbol, Change]
 
 
@@ -131,8 +134,12 @@ class Abstraction:
         cluster: Any,
         code: Mapping[NodeId, Role],
         swept: frozenset[Sort] = frozenset(),
+        clocks: Rows | None = None,
     ) -> None:
-        """`swept`: the sorts at all of whose values a step may give a ghost a meaning."""
+        """`swept`: the sorts at all of whose values a step may give a ghost a meaning.
+
+        `clocks`: their first values; those that are missing start at zero.
+        """
         model = machine.model
         self._machine = machine
         self._swept = swept
@@ -158,7 +165,18 @@ class Abstraction:
         }
         self._first: Mapping[Sort, tuple[Hashable, ...]] = {}  # the carriers at the start
         self._lists: dict[Sort, tuple[tuple[Any, ...], tuple[Row, ...]]] = {}  # the last one mapped
-        self.state = LiveState(machine, self._first_structure(module, cluster, code))
+        declared = shared_constants(module)
+        self._shared = [
+            SharedRows(module, cluster, variable, declared[variable.name], self.rows_at)
+            for variable in model.ghosts.variables
+            if variable.kind == "const"
+        ]
+        self._free = max(
+            ([v.sort for v in a.fresh].count(model.positions) for a in model.actions), default=0
+        )
+        self.state = LiveState(machine, self._first_structure(module, cluster, code, clocks or {}))
+        for shared in self._shared:
+            shared.attach(self.state)
         self.members = self.state.members
         self._plain = {
             declaration.sort: _Plain(
@@ -186,6 +204,17 @@ class Abstraction:
         """Take a step: `change` is what the action changes in the present state."""
         if self._swept:
             self._steps.append(_Taken(action, arguments, self.state.inverse(change)))
+        self.state.move(change)
+        if (sort := self._model.positions) is not None:  # keep some free for the next step
+            used = [cast(int, arguments[v]) for v in action.fresh if v.sort == sort]
+            for position in range(len(self.members[sort]), max(used, default=0) + self._free + 1):
+                self.state.grow(sort, position)
+
+    def set_clocks(self, values: Rows) -> None:
+        """Let time pass."""
+        change = {clock: Change(put=put) for clock, put in values.items()}
+        if self._swept:
+            self._steps.append(_Taken(None, values, self.state.inverse(change)))
         self.state.move(change)
 
     # --- values --------------------------------------------------------------------------
@@ -466,7 +495,12 @@ class Abstraction:
             for column, columns_sort in enumerate(symbol.arguments):
                 if columns_sort == sort:
                     self._complete(symbol, {column: element})
+        for shared in self._shared:
+            shared.grown(sort, element)
         for step in steps:
+            if step.action is None:
+                self.set_clocks(step.arguments)
+                continue
             change = self._machine.changes(step.action, self.state.structure, step.arguments)
             self.move(step.action, step.arguments, change)
 
@@ -506,7 +540,7 @@ class Abstraction:
         self.state.move({symbol: Change(put=put)})
 
     def _first_structure(
-        self, module: Module, cluster: Any, code: Mapping[NodeId, Role]
+        self, module: Module, cluster: Any, code: Mapping[NodeId, Role], clocks: Rows
     ) -> Structure:
         """Return the model's initial state on the cluster, with the constants of the nodes."""
         self.members = {}
@@ -514,6 +548,8 @@ class Abstraction:
             match declaration:
                 case RoleSort():
                     self.members[sort] = set(getattr(cluster, module.CLUSTER_FIELDS[sort.name]))
+                case OrderedSort() if sort == POSITIONS.sort:
+                    self.members[sort] = set(range(self._free + 1))
                 case OrderedSort():
                     zero = module.ORDEREDS[sort.name]
                     self.members[sort] = {zero}
@@ -529,6 +565,8 @@ class Abstraction:
                     assert_never(declaration)
         self._count_quorums(parameters(module, cluster))
         self._constants(code)  # puts their values into `members`; blanks are not known yet
+        for shared in self._shared:
+            shared.results()
         carriers: dict[Sort, tuple[Any, ...]] = {}
         for sort, declaration in self._kinds.items():
             match declaration:
@@ -547,6 +585,14 @@ class Abstraction:
                     assert_never(declaration)
         self._first = carriers
         constants = self._constants(code)
+        for shared in self._shared:
+            constants |= shared.first(
+                {**carriers, **self._model.enums}, initial_integers(self._model)
+            )
+        if (layout := self._model.clocks) is not None:
+            for clock, start in zip(layout.clocks, layout.starts, strict=True):
+                nodes = carriers[clock.arguments[0]]
+                constants[start] = {(node,): 0 for node in nodes} | clocks.get(clock, {})
         owners = {
             sort: {element: element.owner for element in carriers[sort][1:]}
             for sort in self._model.owners

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from typing import assert_never
 
 from accordant.model import system
@@ -10,7 +11,8 @@ from accordant.model.layout import Flat, Leaf, Product, Variant
 from accordant.model.system import Action
 from accordant.model.term import Sort, Var
 
-from accordant_runtime.types import ClassShape, OptionShape, Shape, TupleShape, UnionShape
+from accordant_runtime.contract import Module
+from accordant_runtime.types import ClassShape, OptionShape, Shape, TupleShape, Types, UnionShape
 
 
 def picked(action: Action) -> tuple[Var, ...]:
@@ -27,7 +29,7 @@ def trigger_name(action: Action) -> str:
             return name
         case system.TimedOut(timer=name):
             return name
-        case system.Started() | system.Recovered() | system.Crashed():
+        case system.Started() | system.Recovered() | system.Crashed() | system.Ticked():
             return ""
         case _:
             assert_never(action.trigger)
@@ -61,3 +63,40 @@ def flat_shape(shape: Shape, columns: Iterator[Sort]) -> Flat:
             return Product(tuple(flat_shape(part, columns) for part in parts))
         case _:
             return Leaf(next(columns))
+
+
+@dataclass(frozen=True, slots=True)
+class EventShapes:
+    """How the fields of an action's trigger, and the answers it asks for, lie in columns."""
+
+    fields: tuple[Flat, ...]
+    answers: Mapping[str, Flat]
+
+
+def event_shapes(types: Types, module: Module, action: Action) -> EventShapes:
+    """Return the shapes of what an action takes as input."""
+    trigger, class_ = action.trigger, None
+    match trigger:
+        case system.Received(message=name) | system.Forged(message=name):
+            class_ = module.MESSAGES[name]
+        case system.Requested(request=name):
+            class_ = module.REQUESTS[name]
+        case system.TimedOut(timer=name):
+            class_ = module.TIMERS[action.role, name]
+        case system.Started() | system.Recovered() | system.Crashed() | system.Ticked():
+            pass
+        case _:
+            assert_never(trigger)
+    fields_: tuple[Flat, ...] = ()
+    if isinstance(trigger, system.Received | system.Requested | system.TimedOut | system.Forged):
+        parts = types.of_class(class_).parts
+        fields_ = tuple(
+            field_shape(part, parameter)
+            for part, parameter in zip(parts, trigger.fields, strict=True)
+        )
+    answers = {
+        choice.name: flat_shape(types.answers()[choice.name], (v.sort for v in choice.variables))
+        for choice in action.choices
+        if choice.kind == "ask"
+    }
+    return EventShapes(fields_, answers)

@@ -81,7 +81,7 @@ class Coverage:
                 return "no node started"
             case system.Recovered():
                 return "no node restarted after a crash"
-            case system.Crashed() | system.Forged():
+            case system.Crashed() | system.Forged() | system.Ticked():
                 raise AssertionError("this action is not a handler")
             case _:
                 assert_never(trigger)
@@ -90,7 +90,7 @@ class Coverage:
 def handlers(model: Model) -> Iterator[Action]:
     """Yield the actions that are handlers of the spec."""
     for action in model.actions:
-        if isinstance(action.trigger, system.Crashed | system.Forged):
+        if isinstance(action.trigger, system.Crashed | system.Forged | system.Ticked):
             continue
         if not action.skips and not action.raises:
             yield action

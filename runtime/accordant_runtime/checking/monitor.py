@@ -34,9 +34,10 @@ from accordant_runtime.checking.abstraction import (
     field_values,
     symbols_in,
 )
-from accordant_runtime.checking.actions import field_shape, flat_shape, picked, trigger_name
+from accordant_runtime.checking.actions import event_shapes, picked, trigger_name
 from accordant_runtime.checking.assumed import assumed
 from accordant_runtime.checking.changes import UNCHANGED, Changes, Tracker
+from accordant_runtime.checking.clocks import clock_values, drift_error
 from accordant_runtime.checking.coverage import Coverage, event_of
 from accordant_runtime.checking.differences import few, node_difference
 from accordant_runtime.checking.effects import Occurrence, StepEffects
@@ -85,6 +86,9 @@ class Monitor:
         self.action: Action | None = None
         self.step = 0
         self._check = check
+        self._readings: Mapping[NodeId, int] = {}
+        self._running = False
+        self._once = {link.message: link.order for link in model.links if link.pending}
         self._machine = Machine(model)
         self._swept = swept(model)
         self._checked = [p.name for p in model.properties if invariants or p.kind == "safety"]
@@ -138,8 +142,11 @@ class Monitor:
         }
         self._names |= {class_: timer for (_, timer), class_ in module.TIMERS.items()}
         types = Types(module)
-        self._shapes = {a.name: self._shapes_of(types, module, a) for a in self.model.actions}
-        self._abstraction = Abstraction(self._machine, module, cluster, code, self._swept)
+        self._shapes = {a.name: event_shapes(types, module, a) for a in self.model.actions}
+        self._running = True
+        clocks = self.model.clocks
+        starts = {} if clocks is None else clock_values(clocks, self._roles, self._readings)
+        self._abstraction = Abstraction(self._machine, module, cluster, code, self._swept, starts)
         self._state = self._abstraction.state
         self._now = self._state.structure
         self._tracker = Tracker(self._abstraction)
@@ -161,6 +168,30 @@ class Monitor:
 
     def before(self, step: Step, code: Role) -> None:
         """Do nothing: the state before the step is known."""
+
+    def clocks(self, readings: Mapping[NodeId, int]) -> bool:
+        """Learn the clocks of all nodes, in nanoseconds: before `begin`, and at each tick.
+
+        A tick counts as a step. Returns True at the first violation.
+        """
+        if self._running and self.model.clocks is not None:
+            self.step += 1
+            self.action = None
+            error = self._readings and drift_error(self.model.clocks, self._readings, readings)
+            if error:
+                self._report("mismatch", "clocks", error)
+            else:
+                self.set_clocks(readings)
+        self._readings = dict(readings)
+        return bool(self.violations)
+
+    def set_clocks(self, readings: Mapping[NodeId, int]) -> None:
+        """Set the clocks of some nodes, whatever their drift."""
+        assert self.model.clocks is not None
+        values = clock_values(self.model.clocks, self._roles, readings)
+        self._abstraction.set_clocks(values)
+        if self._check == "every":
+            self._check_properties(values.keys())
 
     def permits(self, step: Step) -> bool:
         """Whether the step does not break what the spec assumes of the environment.
@@ -227,6 +258,7 @@ class Monitor:
         may make it fail all the same: that shows here.
         """
         self.evaluate()
+        self._running = False
 
     def evaluate(self) -> None:
         """Evaluate all properties in the present state, whatever has changed."""
@@ -303,6 +335,22 @@ class Monitor:
                     f"{step.node} ignored an event that the model handles in {action.name}",
                 )
                 return
+        if (obstacle := self._obstacle(step)) is not None:
+            self._report("mismatch", self._label(step), obstacle)
+
+    def _obstacle(self, step: Handled) -> str | None:
+        """Return why an event cannot occur at all, where the model has a step for each that can."""
+        actions = [action for action, _ in self._candidates(step)]
+        if not actions or not self.permits(step):
+            return None
+        if any(self._enabled(action, known) for action, known in self._candidates(step)):
+            return None
+        name = trigger_name(actions[0])
+        if isinstance(step, Deliver) and name in self._once:
+            return f"the {self._once[name]} link from {step.sender} cannot deliver this {name} now"
+        if isinstance(step, Timeout) and self.model.clocks is not None:
+            return f"the timer `{name}` of {step.node} fired early, or without being armed"
+        return None
 
     def _taken(self, step: Handled, code: Role, effects: Effects) -> None:
         """Find the model's step that is the code's, and take it."""
@@ -319,7 +367,7 @@ class Monitor:
         if not self.permits(step):
             difference = f"{step.node} took a step that violates an `assume` of the spec"
         self._fail(self._nearest)
-        self._report("mismatch", self._label(step), difference)
+        self._report("mismatch", self._label(step), self._obstacle(step) or difference)
 
     def _take(
         self,
@@ -613,37 +661,6 @@ class Monitor:
             if history.sender.name == self._roles[node] and history.present == present:
                 rows[history.symbol].add((node, *columns))
 
-    def _shapes_of(self, types: Types, module: Module, action: Action) -> _Shapes:
-        trigger, class_ = action.trigger, None
-        match trigger:
-            case system.Received(message=name) | system.Forged(message=name):
-                class_ = module.MESSAGES[name]
-            case system.Requested(request=name):
-                class_ = module.REQUESTS[name]
-            case system.TimedOut(timer=name):
-                class_ = module.TIMERS[action.role, name]
-            case system.Started() | system.Recovered() | system.Crashed():
-                pass
-            case _:
-                assert_never(trigger)
-        fields_: tuple[Flat, ...] = ()
-        if isinstance(
-            trigger, system.Received | system.Requested | system.TimedOut | system.Forged
-        ):
-            parts = types.of_class(class_).parts
-            fields_ = tuple(
-                field_shape(part, parameter)
-                for part, parameter in zip(parts, trigger.fields, strict=True)
-            )
-        answers = {
-            choice.name: flat_shape(
-                types.answers()[choice.name], (v.sort for v in choice.variables)
-            )
-            for choice in action.choices
-            if choice.kind == "ask"
-        }
-        return _Shapes(fields_, answers)
-
 
 @dataclass(frozen=True, slots=True)
 class _Possible:
@@ -654,11 +671,3 @@ class _Possible:
     steps: list[tuple[Mapping[Var, Hashable], Mapping[Symbol, Change]]] = field(
         default_factory=list
     )
-
-
-@dataclass(frozen=True, slots=True)
-class _Shapes:
-    """How the fields of an action's trigger, and the answers it asks for, lie in columns."""
-
-    fields: tuple[Flat, ...]
-    answers: Mapping[str, Flat]

@@ -19,7 +19,7 @@ from typing import Any, assert_never
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.codec import Codec, CodecError, Json
-from accordant_runtime.contract import Module, NodeId, legacy_hash
+from accordant_runtime.contract import NANOSECONDS, Module, NodeId, legacy_hash
 from accordant_runtime.membership import nodes
 from accordant_runtime.schedule import ScheduleError, decode_cluster, decode_handled
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout
@@ -198,7 +198,7 @@ class _Reader:
             raise TraceError(f"a trace of {data.get('protocol')!r}, not of {module.PROTOCOL}")
         if data.get("spec_sha256") not in (module.SPEC_SHA256, legacy_hash(module)):
             raise TraceError("the node ran a module built from another version of the spec")
-        described = {name: data.get(name) for name in ("cluster", "parameters")}
+        described = {name: data.get(name) for name in ("cluster", "parameters", "shared")}
         if self._described is None:
             self.cluster = decode_cluster(module, data)
             self._roles = nodes(module, self.cluster)
@@ -241,13 +241,12 @@ class _Reader:
         same = self._same.setdefault
         match step:
             case Deliver(node=node, sender=sender, message=message, answers=answers):
-                return Deliver(
-                    same(node, node), same(sender, sender), same(message, message), answers
-                )
+                parts = same(node, node), same(sender, sender), same(message, message)
+                return Deliver(*parts, answers, step.now)
             case Request():
                 return step
             case Timeout() | Start() | Recover():
-                return step if step.answers else same(step, step)
+                return step if step.answers or step.now is not None else same(step, step)
             case _:
                 assert_never(step)
 
@@ -282,8 +281,7 @@ class _File:
         elif "batch" in data:
             if self._batch is not None:
                 raise TraceError("a batch before the previous one was done")
-            time = _time(data)
-            self._batch = (_number(data, "batch"), [replace(s, time=time) for s in self._open])
+            self._batch = (_number(data, "batch"), [_timed(s, data) for s in self._open])
             self._open = []
         elif "done" in data:
             commits = _number(data, "done")
@@ -372,6 +370,14 @@ def _whole_lines(path: Path) -> Iterator[bytes]:
             yield from (line for line in file if line.endswith(b"\n"))
     except OSError as error:
         raise TraceError(f"{path}: cannot be read: {error.strerror}") from None
+
+
+def _timed(recorded: RecordedStep, batch: dict[str, Json]) -> RecordedStep:
+    """Return a step with the time of its batch; in a module with clocks, with its own."""
+    time, now = _time(batch), recorded.step.now
+    if now is not None and "clock" in batch:
+        time -= _number(batch, "clock") - now * NANOSECONDS
+    return replace(recorded, time=time)
 
 
 def _time(data: dict[str, Json]) -> int:

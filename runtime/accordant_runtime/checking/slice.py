@@ -8,8 +8,8 @@ happened.
 from __future__ import annotations
 
 from accordant.finite.sweeps import ghosts
-from accordant.model.system import Action, Model
-from accordant.model.term import Symbol, symbols_of
+from accordant.model.system import Action, Model, Received
+from accordant.model.term import Symbol, conjunction, conjuncts, free_among, symbols_of
 from msgspec.structs import replace
 
 
@@ -30,7 +30,42 @@ def steps_only(model: Model) -> Model:
         )
         for action in model.actions
     )
-    return replace(model, actions=actions, properties=())
+    model = replace(model, actions=actions, properties=())
+    return model if model.positions is None else without_links(model)
+
+
+def without_links(model: Model) -> Model:
+    """Return the model on default links, unless a step depends on what is in flight.
+
+    The caller must check the order and number of deliveries itself. A queue does that in constant
+    time, whereas the model compares each position with all others.
+    """
+    actions = []
+    for action in model.actions:
+        hidden = {v for v in action.fresh if v.sort == model.positions}
+        if isinstance(trigger := action.trigger, Received):
+            hidden.update(trigger.copy)
+            trigger = replace(trigger, copy=())
+        plain = replace(
+            action,
+            trigger=trigger,
+            parameters=tuple(v for v in action.parameters if v not in hidden),
+            fresh=tuple(v for v in action.fresh if v not in hidden),
+            guard=conjunction(c for c in conjuncts(action.guard) if not free_among(hidden, c)),
+            updates=tuple(u for u in action.updates if u.symbol.kind != "pending"),
+        )
+        read = _read(plain, set()).union(*(symbols_of(a.formula) for a in plain.assertions))
+        if any(symbol.kind == "pending" for symbol in read):
+            return model
+        actions.append(plain)
+    return replace(model, actions=tuple(actions), links=(), positions=None)
+
+
+def without_timed_invariants(model: Model) -> Model:
+    """Return the model without the invariants that read clocks, which estimates may violate."""
+    clocks = set(() if model.clocks is None else model.clocks.clocks)
+    kept = (p for p in model.properties if p.kind == "safety" or not clocks & symbols_of(p.formula))
+    return replace(model, properties=tuple(kept))
 
 
 def _read(action: Action, dropped: set[Symbol]) -> set[Symbol]:

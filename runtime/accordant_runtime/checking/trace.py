@@ -14,6 +14,9 @@ node is down, or has not done something yet. Then the order matters. The clocks 
 about as well as it can be told: of what can be taken, the earliest is. If steps are left over
 even so, nothing is known.
 
+On `at most once` and `fifo` links only the receiver removes a message, so the argument still holds.
+With clocks the order matters too, and the other nodes' clocks at a step are estimated.
+
 A node may have had a life that is not recorded. What it did before is checked, and what others
 did as far as they did not need it; of the rest nothing is known.
 
@@ -32,15 +35,16 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal, TypeAlias, Union
+from typing import Literal, NoReturn, TypeAlias, Union
 
 from accordant.model.system import Model
 
+from accordant_runtime.checking.clocks import EstimatedClocks
 from accordant_runtime.checking.explain import Nearest, nearest
 from accordant_runtime.checking.monitor import Monitor, Violation
 from accordant_runtime.checking.recorded import Life, NodeTrace, RecordedStep, Recording
 from accordant_runtime.checking.shadow import ForeignEffects, Shadow
-from accordant_runtime.checking.slice import steps_only
+from accordant_runtime.checking.slice import steps_only, without_timed_invariants
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import (
     Arm,
@@ -56,6 +60,7 @@ from accordant_runtime.contract import (
 )
 from accordant_runtime.effects import carrier
 from accordant_runtime.node import Node
+from accordant_runtime.simulation.links import InFlight
 from accordant_runtime.simulation.network import Sent
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.step import Crash, Deliver, Handled, Restart, Step
@@ -89,8 +94,8 @@ class Deviates:
     """A step is not the model's, or a property fails after it.
 
     `kind` besides those of a `Violation`: `causality`, a message was delivered that nobody had
-    sent; `durability`, a store has lost what it had committed; `faults`, a crash or restart that
-    the spec rules out. `nearest` explains a mismatch.
+    sent; `durability`, a store has lost what it had committed; `faults`, a crash, restart,
+    delivery or clock reading that the spec rules out. `nearest` explains a mismatch.
     """
 
     kind: Literal[
@@ -188,6 +193,7 @@ class _Running:
         self.events: list[_Event] = []
         self.next = 0
         self.number = 0  # recorded steps taken
+        self.now = 0  # its clock at the last of them
         self.gap: Life | None = None
         for life in trace.lives:
             if life.gap:
@@ -205,6 +211,12 @@ class _Running:
         """What the node does next."""
         return self.events[self.next] if self.next < len(self.events) else None
 
+    @property
+    def upcoming(self) -> RecordedStep | None:
+        """The next step of a handler."""
+        events = (self.events[index] for index in range(self.next, len(self.events)))
+        return next((event for event in events if isinstance(event, RecordedStep)), None)
+
     def place(self, event: _Event) -> Place:
         """Return where the next event is recorded."""
         step = event.step if isinstance(event, RecordedStep) else None
@@ -221,7 +233,7 @@ class _Checker:
         self._codec = Codec(module)
         self._carry_out = carrier(module, self)
         self._monitor = Monitor(
-            model if options.properties != 0 else steps_only(model),
+            without_timed_invariants(model) if options.properties != 0 else steps_only(model),
             check="every" if options.properties == 1 else "end",
             invariants=options.invariants,
         )
@@ -242,6 +254,8 @@ class _Checker:
         self._lives = len(lives)
         self._steps = 0
         self._sent = Sent()
+        self._in_flight = InFlight(module)
+        self._clocks = None if model.clocks is None else EstimatedClocks()
         self._waiting: dict[tuple[NodeId, NodeId, Message], NodeId] = {}
         self._ready: deque[NodeId] = deque(self._nodes)
 
@@ -258,7 +272,8 @@ class _Checker:
         if self._observer is not None:
             self._observer.begin(self._module, self._cluster, code)
         self._judge(None)
-        if self._monitor.assumes:
+        # In the order of time, links are no fuller than they were in the run.
+        if self._monitor.assumes or self._clocks or self._monitor.model.positions:
             self._run_by_time()
         while self._ready:
             self._advance(self._nodes[self._ready.popleft()])
@@ -277,7 +292,7 @@ class _Checker:
         name: str,
         detail: str,
         place: Place,
-    ) -> None:
+    ) -> NoReturn:
         raise _Stop(Deviates(kind, name, detail, place, None, self._steps))
 
     def _stop_at_gap(self) -> None:
@@ -295,18 +310,31 @@ class _Checker:
             if isinstance(event, _Crashed | _Restarted):
                 self._fault(running, event)
                 continue
-            needed = self._needed(event)
+            needed = self._needed(running, event)
             if needed is not None:
                 self._waiting[needed] = running.trace.node
                 return
             self._take(running, event)
 
-    def _needed(self, event: RecordedStep) -> tuple[NodeId, NodeId, Message] | None:
+    def _needed(
+        self, running: _Running, event: RecordedStep
+    ) -> tuple[NodeId, NodeId, Message] | None:
         """Return the message that has to be sent before the step."""
         step = event.step
-        if isinstance(step, Deliver) and not self._sent.permits(step):
-            return step.sender, step.node, step.message
-        return None
+        if not isinstance(step, Deliver):
+            return None
+        needed = step.sender, step.node, step.message
+        if not self._sent.permits(step):
+            return needed
+        obstacle = self._in_flight.obstacle(step)
+        if obstacle is None:
+            return None
+        overtakes = self._in_flight.link(step.message).order == "fifo" and self._in_flight.alike(
+            step
+        )
+        if overtakes or not self._is_sent_later(*needed):
+            self._stop("faults", self._codec.name(step.message), obstacle, running.place(event))
+        return needed
 
     def _run_by_time(self) -> None:
         """Take the earliest event that is possible and that the spec's assumptions allow."""
@@ -324,13 +352,13 @@ class _Checker:
             self._stop_at_gap()
             for running in left:
                 if isinstance(running.event, RecordedStep):
-                    needed = self._needed(running.event)
+                    needed = self._needed(running, running.event)
                     if needed is not None and not self._is_sent_later(*needed):
                         self._waiting[needed] = running.trace.node
                         self._stuck()
             for running in left:
                 event = running.event
-                if isinstance(event, RecordedStep) and self._needed(event) is None:
+                if isinstance(event, RecordedStep) and self._needed(running, event) is None:
                     place, lines = running.place(event), self._monitor.broken(event.step)
                     raise _Stop(Unfinished(self._steps, self._total, "order", place, lines))
             if left and left[0].event is not None:
@@ -343,7 +371,7 @@ class _Checker:
         event = running.event
         if not isinstance(event, RecordedStep):
             return True
-        return self._needed(event) is None and self._monitor.permits(event.step)
+        return self._needed(running, event) is None and self._monitor.permits(event.step)
 
     def _fault(self, running: _Running, event: _Crashed | _Restarted) -> None:
         """Let a node crash or come up again."""
@@ -431,6 +459,10 @@ class _Checker:
         if self._steps % 256 == 0 and not self._options.goes_on(self._steps, self._total):
             raise _Stop(Unfinished(self._steps, self._total, "time"))
         shadow = running.shadow
+        if self._clocks is not None:
+            self._pass_time(self._clocks, running, recorded)
+        if isinstance(recorded.step, Deliver):
+            self._in_flight.remove(recorded.step)
         if self._observer is not None:
             self._observer.before(recorded.step, shadow.node.code)
         try:
@@ -452,6 +484,21 @@ class _Checker:
         running.next += 1
         running.number += 1
 
+    def _pass_time(self, clocks: EstimatedClocks, running: _Running, at: RecordedStep) -> None:
+        node, now = running.trace.node, at.step.now
+        if now is None or now < running.now:
+            detail = f"the clock of {node} went back from {running.now} to {now}"
+            detail = "the step has no `now`" if now is None else detail
+            self._stop("faults", "clocks", detail, running.place(at))
+        running.now = now
+        upcoming = {
+            other: (step.time, step.step.now or 0)
+            for other, one in self._nodes.items()
+            if other != node and (step := one.upcoming) is not None
+        }
+        clocks.advance(at.time, node, now, upcoming)
+        self._monitor.set_clocks(clocks.readings)
+
     def _show(self, step: Step, before: Role, after: Role) -> None:
         """Show a crash or restart to all who watch."""
         if self._observer is not None:
@@ -465,16 +512,16 @@ class _Checker:
     def send(self, node: Node, effect: Send) -> None:
         """Add a message to the network; who waits for it can go on."""
         key = (node.id, effect.receiver, effect.message)
-        if self._sent.add(*key):
-            waiting = self._waiting.pop(key, None)
-            if waiting is not None:
-                self._ready.append(waiting)
+        self._sent.add(*key)
+        self._in_flight.add(*key)
+        if (waiting := self._waiting.pop(key, None)) is not None:
+            self._ready.append(waiting)
 
     def tell(self, node: Node, effect: Tell) -> None:
         """Do nothing: the monitor has seen it."""
 
     def arm(self, node: Node, effect: Arm) -> None:
-        """Do nothing: timers may fire at any time."""
+        """Do nothing: where deadlines matter, the model has them."""
 
     def disarm(self, node: Node, effect: Disarm) -> None:
         """Do nothing, as with `arm`."""
