@@ -172,7 +172,7 @@ class Abstraction:
             if variable.kind == "const"
         ]
         self._free = max(
-            ([v.sort for v in a.fresh].count(model.positions) for a in model.actions), default=0
+            ([v.sort for v in a.fresh].count(POSITIONS.sort) for a in model.actions), default=0
         )
         self.state = LiveState(machine, self._first_structure(module, cluster, code, clocks or {}))
         for shared in self._shared:

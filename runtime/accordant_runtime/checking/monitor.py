@@ -340,6 +340,8 @@ class Monitor:
 
     def _obstacle(self, step: Handled) -> str | None:
         """Return why an event cannot occur at all, where the model has a step for each that can."""
+        if not self._once and self.model.clocks is None:
+            return None
         actions = [action for action, _ in self._candidates(step)]
         if not actions or not self.permits(step):
             return None

@@ -7,6 +7,7 @@ and for integers, which have no carrier, when a formula first asks for them.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import islice, product
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -57,7 +58,7 @@ class SharedRows:
         constant: SharedConstant,
         store: _Store,
     ) -> None:
-        self._value = lambda *arguments: shared_value(module, cluster, variable.name, *arguments)
+        self._value = partial(shared_value, module, cluster, variable.name)
         self._data = getattr(cluster, constant.field)
         self._store = store
         self._keys: list[tuple[Flat, Shape]] = []

@@ -332,7 +332,8 @@ class _Checker:
         overtakes = self._in_flight.link(step.message).order == "fifo" and self._in_flight.alike(
             step
         )
-        if overtakes or not self._is_sent_later(*needed):
+        recorded = self._nodes[step.sender].gap is None
+        if overtakes or (recorded and not self._is_sent_later(*needed)):
             self._stop("faults", self._codec.name(step.message), obstacle, running.place(event))
         return needed
 

@@ -7,13 +7,16 @@ diagram of an execution is `sequence`'s.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeAlias, assert_never, cast
 
+from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import has_integers
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import apply
+from accordant.model.clocks import NANOSECONDS, REAL_TIME
 from accordant.model.layout import Flat
 from accordant.model.sorts import EnumSort, IntegerSort, ListSort, MapSort, OrderedSort, SetSort
 from accordant.model.system import (
@@ -25,9 +28,11 @@ from accordant.model.system import (
     Recovered,
     Requested,
     Started,
+    Ticked,
     TimedOut,
 )
 from accordant.model.term import Var
+from accordant.report.text.clocks import milliseconds
 from accordant.report.text.linearizability import history_lines
 from accordant.report.text.sequence_diagram import Event, diagram
 from accordant.report.text.states import Painter, added, call, changes
@@ -43,6 +48,7 @@ class StepText:
     `node` takes it; `what` happens to it (`on Prepare(b1)`, `crash`); `sender` is the node a
     message came from; `choices` were made by the node or its application (`fresh = b1`).
     `duplicate_of` is the number, from 1, of the step that first delivered the same message.
+    `now` is the node's clock, if it has one.
     """
 
     node: str
@@ -50,6 +56,7 @@ class StepText:
     sender: str | None
     choices: tuple[str, ...]
     duplicate_of: int | None = None
+    now: int | None = None
 
     def __str__(self) -> str:
         text = f"{self.node}: {self.what}"
@@ -59,6 +66,8 @@ class StepText:
             text += f", {', '.join(self.choices)}"
         if self.duplicate_of is not None:
             text += f" (duplicate of step {self.duplicate_of})"
+        if self.now is not None:
+            text += f" (now = {self.now})"
         return text
 
 
@@ -67,9 +76,14 @@ def describe_steps(model: Model, trace: Trace) -> list[StepText]:
     painter = Painter(model, trace.states[0], trace.named)
     first: dict[tuple[str, str, str], int] = {}
     texts = []
-    for number, step in enumerate(trace.steps, 1):
-        text = describe_step(painter, step)
-        if text.sender is not None:
+    once = {link.message for link in model.links if link.pending}
+    for number, (step, state) in enumerate(zip(trace.steps, trace.states, strict=False), 1):
+        text, trigger = describe_step(painter, step), step.action.trigger
+        if model.clocks is not None and model.clocks.clock_of(step.action.node.sort) is not None:
+            now = evaluate(model.clocks.reading(step.action.node), state, step.arguments)
+            text = replace(text, now=cast(int, now))
+        if isinstance(trigger, Received) and trigger.message not in once:
+            assert text.sender is not None
             delivery = text.node, text.what, text.sender
             text = replace(text, duplicate_of=first.get(delivery))
             first.setdefault(delivery, number)
@@ -119,9 +133,13 @@ def describe_step(painter: Painter, step: Step) -> StepText:
             layout = next(m for m in painter.model.messages if m.name == name)
             what = "forge " + call(name, fields(parameters, [f.shape for f in layout.fields]))
             what += f" to {role}" if receiver is None else f" to {named(receiver)}"
+        case Ticked(amount=amount):
+            what = f"{milliseconds(cast(int, arguments[amount]), NANOSECONDS)} ms pass"
         case _:
             assert_never(trigger)
     choices = []
+    if action.skips and isinstance(trigger, Received | TimedOut):
+        choices.append("ignored")
     for choice in action.choices:
         values = ", ".join(named(v) for v in choice.variables)
         if len(choice.variables) > 1:
@@ -168,6 +186,9 @@ def counterexample_text(model: Model, found: Counterexample) -> str:
         lines.append("after")
         changed = [f"* {c}  (was {c.before})" for c in changes(before, after)]
         changed += [f"+ {record}" for record in added(before, after)]
+        earlier, later = Counter(before.pending), Counter(after.pending)
+        changed += [f"- {copy}" for copy in (earlier - later).elements()]
+        changed += [f"+ {copy}" for copy in (later - earlier).elements()]
         lines += _indented(changed or ["(nothing changed)"])
     return "\n".join(lines)
 
@@ -205,7 +226,9 @@ def trace_text(model: Model, trace: Trace, again: bool = False) -> str:
     `again`: whether that includes messages that were sent before.
     """
     painter = Painter(model, trace.states[0], trace.named)
-    lines = ["where", *_indented(_instance(painter, trace.states[0], trace.parameters)), "steps"]
+    where = _instance(painter, trace.states[0], trace.parameters)
+    where += [f"{place} = {value} at first" for place, value in painter.clocks.items()]
+    lines = ["where", *_indented(where), "steps"]
     width = len(str(len(trace.steps)))
     texts = describe_steps(model, trace)
     before = painter.picture(trace.states[0])
@@ -240,12 +263,13 @@ def trace_diagram(model: Model, trace: Trace, width: int = 100) -> str:
         if role.sort is not None
         for node in trace.states[0].carriers[role.sort]
     ]
+    nodes += model.enums.get(REAL_TIME, ())
     return diagram([node for node in nodes if node in taking_part], events, width)
 
 
 def _counts_events(model: Model) -> bool:
-    """Whether a property uses `repeated`, so that a step must show all its messages and outputs."""
-    return any(symbol.kind == "repeated" for symbol in model.symbols)
+    """Whether repetitions matter, so that a step must show all its messages and outputs."""
+    return any(symbol.kind in ("repeated", "pending") for symbol in model.symbols)
 
 
 def _unsent(model: Model, state: Structure, step: Step) -> Structure:
@@ -268,6 +292,8 @@ def trace_data(model: Model, trace: Trace, again: bool = False) -> Data:
     texts = describe_steps(model, trace)
     for index, step in enumerate(trace.steps):
         data = _step(painter, step, texts[index].duplicate_of)
+        if model.clocks is not None:
+            data["now"] = texts[index].now
         before = trace.states[index]
         if again or _counts_events(model):
             before = _unsent(model, before, step)
@@ -301,7 +327,8 @@ def _elements(painter: Painter, structure: Structure) -> Data:
     elements: dict[str, Data] = {}
     for declaration in painter.model.sorts:
         sort = declaration.sort
-        if not isinstance(declaration, EnumSort | SetSort | IntegerSort | ListSort | MapSort):
+        described = isinstance(declaration, EnumSort | SetSort | IntegerSort | ListSort | MapSort)
+        if sort == REAL_TIME or not (described or sort == painter.model.positions):
             elements[sort.name] = [painter.naming(sort, e) for e in structure.carriers[sort]]
         faulty: list[Data] = [*painter.faulty(structure, sort)]
         if faulty:
@@ -328,7 +355,7 @@ def _initial(painter: Painter, states: Sequence[Structure]) -> Data:
 def _state(painter: Painter, structure: Structure) -> Data:
     picture = painter.picture(structure)
     variables: dict[str, Data] = {c.place: c.after for c in changes(painter.initial, picture)}
-    return {"variables": variables, "records": list(picture.records)}
+    return {"variables": variables, "records": [*picture.records, *picture.pending]}
 
 
 def _changed(painter: Painter, before: Structure, after: Structure) -> Data:
@@ -342,6 +369,7 @@ def _step(painter: Painter, step: Step, duplicate_of: int | None = None) -> dict
     arguments: dict[str, Data] = {
         variable.name: _plain(painter, variable, value)
         for variable, value in step.arguments.items()
+        if variable.sort != painter.model.positions
     }
     return {
         "action": step.action.name,

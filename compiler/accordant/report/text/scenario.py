@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from accordant.finite.naming import Naming
 from accordant.finite.structure import Structure
-from accordant.model.system import Model
+from accordant.model.system import Model, Ticked
 from accordant.report.text.executions import StepText, describe_step
 from accordant.report.text.states import Painter, added, changes
 from accordant.verdict import Trace
@@ -31,7 +31,12 @@ def scenario_text(model: Model, trace: Trace, name: str, broken: str | None, mar
     given += [f"{parameter} = {value}" for parameter, value in trace.parameters]
     if given:
         lines.append(f"    with {', '.join(given)}")
-    steps = [_line(describe_step(painter, step)) for step in trace.steps]
+    steps: list[str] = []
+    for step in trace.steps:
+        if not isinstance(step.action.trigger, Ticked):
+            steps.append(_line(describe_step(painter, step)))
+        elif steps[-1:] != ["..."]:
+            steps.append("...")
     lines += [f"    {line}" for line in steps]
     expected = f"violation of {broken}"
     if broken is None:
@@ -83,7 +88,11 @@ def _ending(model: Model, trace: Trace, painter: Painter, known: set[str]) -> It
             text = f"{change.place.removesuffix('.state')} is {change.after}"
         elif change.after in ("true", "false"):
             text = f"{'' if change.after == 'true' else 'not '}{change.place}"
-        if change.place.endswith(".phase") or _TOO_LONG.search(text):
+        if (
+            change.place.endswith(".phase")
+            or change.place in painter.clocks
+            or _TOO_LONG.search(text)
+        ):
             continue
         if _speaks_of(model, painter, text, known):
             yield text

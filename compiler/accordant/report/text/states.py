@@ -12,6 +12,8 @@ from dataclasses import dataclass, field
 from itertools import product
 from typing import Any, TypeAlias, assert_never, cast
 
+from msgspec.structs import replace
+
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER, lookup
 from accordant.finite.naming import Naming
@@ -48,6 +50,7 @@ from accordant.model.sorts import (
 )
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort, Symbol
+from accordant.report.text.clocks import deadlines, readings
 
 _Entry: TypeAlias = tuple[str, str, str | None]
 """A place, its value, and its default if it lies in a map with integer keys."""
@@ -60,11 +63,13 @@ class Picture:
     `places`: the value of every variable of every node, map entries one by one, in the order
     of the spec. `records`: what was sent, requested and output. A map with integer keys has
     only the entries that differ from its default; `defaults` has that default for each of them.
+    `pending` are the messages in flight, those of a fifo link in their order.
     """
 
     places: Mapping[str, str]
     records: tuple[str, ...]
     defaults: Mapping[str, str] = field(default_factory=dict)
+    pending: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,21 +91,28 @@ class Painter:
         """`named`: see `Naming.of`."""
         self.model = model
         self.naming = Naming.of(model, structure, named)
-        self.initial = self.picture(initial_structure(model, structure))
+        first = initial_structure(model, structure)
+        self.initial = self.picture(first)
+        self.clocks = dict(readings(model, first, self.naming))  # where they start
 
     def picture(self, structure: Structure) -> Picture:
         """Return the whole picture of a state."""
         entries = list(self._places(structure))
+        entries += [(*clock, None) for clock in readings(self.model, structure, self.naming)]
+        entries += [(*timer, "none") for timer in deadlines(self.model, structure, self.naming)]
         return Picture(
             {place: value for place, value, _ in entries},
             tuple(self._records(structure)),
             {place: default for place, _, default in entries if default is not None},
+            tuple(self._pending(structure)),
         )
 
     def told(self, picture: Picture) -> list[str]:
         """Return the lines of a state that differ from the initial one."""
         lines = [str(change) for change in changes(self.initial, picture)]
-        return lines + [r for r in picture.records if r not in self.initial.records]
+        clocks = (f"{p} = {v}" for p, v in self.clocks.items() if picture.places[p] == v)
+        records = (r for r in picture.records if r not in self.initial.records)
+        return [*lines, *clocks, *records, *picture.pending]
 
     def elements(self, structure: Structure) -> list[str]:
         """Return lines that say which elements there are."""
@@ -109,6 +121,8 @@ class Painter:
             sort = declaration.sort
             if isinstance(declaration, QuorumSort) and _has_all_pairs(declaration, structure):
                 continue  # they follow from the threshold
+            if sort == self.model.positions:
+                continue
             computed = isinstance(declaration, ListSort | MapSort)  # their ranges can be large
             names = [] if computed else [naming(sort, e) for e in structure.carriers[sort]]
             match declaration:
@@ -235,6 +249,24 @@ class Painter:
                 for history in layout.histories:
                     for row in self._below(history.symbol, (), structure):
                         yield f"{verb} {self._record(verb, layout, history, row)}"
+
+    def _pending(self, structure: Structure) -> Iterator[str]:
+        found = []
+        layouts = {layout.name: layout for layout in self.model.messages}
+        for pending in (one for link in self.model.links for one in link.pending):
+            layout, sorts = layouts[pending.symbol.declared], pending.symbol.arguments
+            history = next(one for one in layout.histories if one.symbol == pending.history)
+            direct = replace(history, receiver=sorts[1], broadcast_to=None)
+            for row in structure.relations[pending.symbol]:
+                message = row[: pending.position]
+                sent = message if history.receiver is not None else (row[0], *message[2:])
+                if sent in structure.relations[pending.history]:
+                    ranks = _rank(sorts, row, structure)
+                    order = sorts[0].name, sorts[1].name, ranks[:2], ranks[pending.position]
+                    rounds = [row[loop.columns[0]] for loop in pending.loops if loop.ordered]
+                    text = f"pending {self._record('sent', layout, direct, message)}"
+                    found.append((order, rounds, pending.statement, text))
+        return (text for *_, text in sorted(found))
 
     def _record(self, verb: str, layout: SignatureLayout, history: History, row: Row) -> str:
         sender = self.naming(history.sender, row[0])
