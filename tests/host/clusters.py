@@ -17,6 +17,7 @@ from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig, Tl
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.membership import by_role, make_cluster, nodes, parameters
+from accordant_runtime.shared import encode_shared
 from accordant_runtime.types import Types
 
 
@@ -43,8 +44,9 @@ def configure(
         }
         address = Address("127.0.0.1", sockets[id].getsockname()[1])
         configs[id] = NodeConfig(id, role, address, constants=constants)
+    shared = encode_shared(module, cluster)
     return (
-        ClusterConfig(module.PROTOCOL, configs, parameters(module, cluster), tls),
+        ClusterConfig(module.PROTOCOL, configs, parameters(module, cluster), tls, shared=shared),
         sockets,
     )
 

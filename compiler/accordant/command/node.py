@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+from dataclasses import replace
 
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.host.creation import create_data
@@ -27,13 +28,16 @@ def run(options: argparse.Namespace) -> int:
             create_data(module, options.id, config, options.data)
             sys.stdout.write(f"created the data of {options.id}; now start it without --init\n")
             return 0
+        settings = Options(insecure_listen=options.insecure_listen, trace=options.trace)
+        if options.outbox_limit is not None:
+            settings = replace(settings, outbox_limit=options.outbox_limit * 1024 * 1024)
         return run_node(
             module,
             options.id,
             config,
             options.data,
             options.app,
-            Options(insecure_listen=options.insecure_listen, trace=options.trace),
+            settings,
             options.log_level,
         )
     except (LoadError, ConfigError, StorageError) as error:

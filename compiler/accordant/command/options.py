@@ -299,6 +299,9 @@ def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "--insecure-listen",
         "allow listening without TLS on an address that other machines can reach",
     )
+    parser.count(
+        "--outbox-limit", "MiB of unacknowledged fifo and reliable messages per peer (default 256)"
+    )
     parser.flag("--init", "initialize the data directory of a new node, and exit")
     parser.set_defaults(run=lazily("node"))
 

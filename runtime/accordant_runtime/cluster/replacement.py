@@ -18,7 +18,7 @@ from typing import Any, Final
 from accordant_runtime.cluster.backup import fresh_data, put_in_place
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout, member
-from accordant_runtime.contract import Module, NodeId, Role, Write
+from accordant_runtime.contract import Module, NodeId, Role, Write, clock_drift, links
 from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
 from accordant_runtime.host.identity import identity
 from accordant_runtime.kv.succession import inherited, is_raft, newest
@@ -79,6 +79,11 @@ def _others(
     if not is_raft(module):
         raise ClusterFailure(
             f"only Raft nodes can be rebuilt from their peers, not those of {module.PROTOCOL}: "
+            f"{_BACKUP}, or start a new cluster"
+        )
+    if clock_drift(module) is not None or any(link.durable for link in links(module).values()):
+        raise ClusterFailure(
+            "a node's clock and its fifo or reliable links cannot be rebuilt from its peers: "
             f"{_BACKUP}, or start a new cluster"
         )
     others = {id: layout.data(id) for id in config.nodes if id not in lost}

@@ -43,9 +43,13 @@ class Admission:
         self._application = cast(Preparing, application)
         self._ready = ready
 
+    def prepare(self, message: Message, peer: NodeId) -> asyncio.Future[bool] | None:
+        """Ask the application about a message, and leave the waiting to the caller."""
+        return self._application.prepare(peer, message)
+
     def holds(self, message: Message, peer: NodeId) -> bool:
         """Return whether a message has to wait; then `ready` gets it, unless it is lost."""
-        prepared = self._application.prepare(peer, message)
+        prepared = self.prepare(message, peer)
         if prepared is None:
             return False
         prepared.add_done_callback(partial(self._done, message, peer))

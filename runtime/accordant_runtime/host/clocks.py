@@ -14,9 +14,10 @@ machine has slept (`Sleep`).
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from typing import Final
 
-_CLOCK: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+CLOCK: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """Linux has two; on macOS the second counts on, and `time.monotonic` is another one."""
 _LEAST: Final = 0.03
 """Seconds; less is no sleep, but a process that had to wait between two looks at the clocks."""
@@ -24,7 +25,7 @@ _LEAST: Final = 0.03
 
 def elapsed() -> float:
     """Return the seconds since some moment, with those for which the machine was suspended."""
-    return time.clock_gettime(_CLOCK)
+    return time.clock_gettime(CLOCK)
 
 
 def _asleep() -> float:
@@ -33,14 +34,15 @@ def _asleep() -> float:
 
 
 class Sleep:
-    """Tells for how long the machine was suspended."""
+    """Tells for how long the machine was suspended; `asleep` may measure it by another clock."""
 
-    def __init__(self) -> None:
-        self._known = max(_asleep() for _ in range(5))
+    def __init__(self, asleep: Callable[[], float] | None = None) -> None:
+        self._asleep = asleep or _asleep
+        self._known = max(self._asleep() for _ in range(5))
 
     def since(self) -> float:
         """Return the seconds for which it was, since this was last asked; mostly 0."""
-        asleep = _asleep()
+        asleep = self._asleep()
         gone = asleep - self._known
         if gone < _LEAST:
             return 0.0

@@ -7,6 +7,8 @@ A TOML file that all nodes of a cluster share:
 
     [parameters]                    # those of the spec, if it has any
 
+    [constants]                     # its shared constants, if it has any
+
     [tls]                           # optional; paths are relative to the file
     ca = "certs/ca.pem"
     directory = "certs"             # <node>.pem and <node>-key.pem of each node
@@ -41,6 +43,7 @@ from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.constants import require_assumptions
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.membership import ClusterError
+from accordant_runtime.shared import build_cluster, decode_shared, shared_constants
 from accordant_runtime.types import (
     ConstantShape,
     ListShape,
@@ -58,6 +61,7 @@ from accordant_runtime.wire.values import UnfitError
 
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}")
 _T = TypeVar("_T")
+_KEYS: Final = ("protocol", "zero", "parameters", "tls", "nodes", "require_init", "constants")
 _NODE_KEYS: Final = ("role", "address", "clients", "metrics", "constants")
 
 
@@ -111,6 +115,7 @@ class ClusterConfig:
 
     `zero` has, by role, the nodes that own the least values, if the file names any (host/zero.py).
     With `require_init`, nodes start only from data that was created before (host/creation.py).
+    `shared` are the shared constants, as in the file.
     """
 
     protocol: str
@@ -119,6 +124,7 @@ class ClusterConfig:
     tls: TlsFiles | None = None
     zero: Mapping[str, NodeId] = field(default_factory=dict)
     require_init: bool = False
+    shared: Mapping[str, Any] = field(default_factory=dict)
 
     def cluster(self, module: Module) -> Any:
         """Return the module's `Cluster`; `ConfigError` if the file does not fit the module."""
@@ -143,8 +149,10 @@ class ClusterConfig:
                 continue
             members = (node.id for node in self.nodes.values() if node.role == name)
             values[attribute] = tuple(members)
+        roles = {node.id: node.role for node in self.nodes.values()}
+        shared = shared_values(module, roles, self.shared)
         try:
-            cluster = module.Cluster(**values)
+            cluster = build_cluster(module, values, shared)
         except (TypeError, ValueError) as error:
             raise ConfigError(str(error)) from None
         if hasattr(module, "broken_assumptions"):
@@ -257,6 +265,51 @@ def decode_constants(
     return values
 
 
+def shared_data(module: Module, given: Mapping[str, object]) -> dict[str, Json]:
+    """Return shared constants as in a cluster file; each is a value of the module, or such data."""
+    codec, constants = Codec(module), shared_constants(module)
+    found: dict[str, Json] = {}
+    for name, value in given.items():
+        constant = constants.get(name)
+        try:
+            if isinstance(value, dict) and all(type(key) is str for key in value):
+                found[name] = {key: _encoded(codec, part) for key, part in value.items()}
+            elif constant is None:
+                found[name] = value  # for `shared_values` to refuse
+            elif value is not None:
+                data = _encoded(codec, value, constant.shape(value))
+                mapped = constant.arguments and isinstance(value, dict)
+                found[name] = {"entries": data} if mapped else data
+        except (CodecError, ValueError) as error:
+            raise ConfigError(f"[constants]: the shared constant `{name}`: {error}") from None
+    return found
+
+
+def shared_values(
+    module: Module, roles: Mapping[NodeId, str], data: Mapping[str, Json], *, complete: bool = True
+) -> dict[str, Any]:
+    """Return the shared constants by name; `data` is as in a cluster file.
+
+    Raises `ConfigError` as `decode_constants` does. An option that is left out is `None`.
+    """
+    try:
+        values = decode_shared(module, data, complete=False)
+    except CodecError as error:
+        raise ConfigError(f"[constants]: {error}") from None
+    for name, constant in shared_constants(module).items():
+        if name in values:
+            try:
+                checker = Checker(constant.shape(values[name]), roles)
+                checker.size(values[name], DEFAULT_MESSAGE_LIMIT // 2)
+            except UnfitError as error:
+                raise ConfigError(f"[constants]: the shared constant `{name}`: {error}") from None
+        elif complete and not constant.optional:
+            if constant.arguments or not isinstance(constant.result, OptionShape):
+                raise ConfigError(f"the shared constant `{name}` needs a value in [constants]")
+            values[name] = None
+    return values
+
+
 def _as_pairs(shape: ConstantShape) -> Shape:
     """Return the shape of what `_pairs` makes of a constant."""
     if isinstance(shape, MapShape):
@@ -315,6 +368,9 @@ def dump_config(config: ClusterConfig) -> str:
     if config.parameters:
         lines += ["", "[parameters]"]
         lines += [f"{name} = {value}" for name, value in config.parameters.items()]
+    if config.shared:
+        lines += ["", "[constants]"]
+        lines += [f"{json.dumps(name)} = {_toml(value)}" for name, value in config.shared.items()]
     if config.tls is not None:
         lines += ["", "[tls]", f"ca = {json.dumps(str(config.tls.ca))}"]
         lines.append(f"directory = {json.dumps(str(config.tls.directory))}")
@@ -350,7 +406,7 @@ def parse_address(text: object, what: str) -> Address:
 
 
 def _config(data: Mapping[str, Any], base: Path) -> ClusterConfig:
-    _known(data, ("protocol", "zero", "parameters", "tls", "nodes", "require_init"), "the file")
+    _known(data, _KEYS, "the file")
     protocol = data.get("protocol")
     if not isinstance(protocol, str):
         raise ConfigError('needs `protocol = "…"`, the name of the protocol')
@@ -375,7 +431,8 @@ def _config(data: Mapping[str, Any], base: Path) -> ClusterConfig:
             if address.port and address in taken:
                 raise ConfigError(f"nodes {taken[address]} and {node.id} both use {address}")
             taken[address] = node.id
-    return ClusterConfig(protocol, nodes, parameters, _tls(data, base), zero, require_init)
+    tls, shared = _tls(data, base), _table(data, "constants")
+    return ClusterConfig(protocol, nodes, parameters, tls, zero, require_init, shared)
 
 
 def _node(id: NodeId, data: object) -> NodeConfig:

@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import ssl
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -26,9 +26,11 @@ from accordant_runtime.contract import (
     Module,
     NodeId,
     Role,
+    clock_drift,
     forgeable,
     given_up,
     legacy_hash,
+    links,
 )
 from accordant_runtime.host import lifecycle, zero
 from accordant_runtime.host.addresses import check_addresses
@@ -39,16 +41,21 @@ from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.copies import Copies
 from accordant_runtime.host.creation import open_data
 from accordant_runtime.host.disks import Disks
-from accordant_runtime.host.identity import identity, shared
+from accordant_runtime.host.drift import DriftMonitor
+from accordant_runtime.host.events import DELIVER, REQUEST
+from accordant_runtime.host.identity import assumed, identity, shared
+from accordant_runtime.host.incoming import Intake
+from accordant_runtime.host.links import Links, durable_kinds
 from accordant_runtime.host.listening import bind
 from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.node_clock import NodeClock, SystemClock
 from accordant_runtime.host.peer import Limits
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.requests import Answers, Requests
 from accordant_runtime.host.restarts import PAUSED, beginning, paused_state, resume
 from accordant_runtime.host.staging import Staging
 from accordant_runtime.host.statistics import MetricsServer, Statistics, Variables
-from accordant_runtime.host.steps import DELIVER, REQUEST, Steps
+from accordant_runtime.host.steps import Steps
 from accordant_runtime.host.tls import check_certificate, dial_context, server_context
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.large import LARGE, large_parts
@@ -59,6 +66,7 @@ from accordant_runtime.storage.directory import StorageError, is_full
 from accordant_runtime.storage.store import Identity, SqliteStore, Store, notes_of
 from accordant_runtime.wire.frames import DEFAULT_LIMIT, FrameError
 from accordant_runtime.wire.hello import FORMAT, Hello
+from accordant_runtime.wire.links import LinkError
 from accordant_runtime.wire.messages import Body, MessageCodec
 from accordant_runtime.wire.numbers import AheadError
 from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT
@@ -79,7 +87,8 @@ class Options:
     wait. The other limits are in bytes. `frame_limit` bounds a frame, and is the same on all nodes;
     a larger message goes in pieces of that size, up to `message_limit`. `waiting_limit` and
     `disconnected_limit` bound what waits for a peer with and without a connection to it, small
-    messages and large ones each for themselves (host/peer.py).
+    messages and large ones each for themselves (host/peer.py). `outbox_limit` bounds the
+    unacknowledged fifo and reliable messages to each node (host/links.py).
     """
 
     insecure_listen: bool = False
@@ -90,6 +99,7 @@ class Options:
     disconnected_limit: int = 64 * 1024
     batch_limit: int = 1000
     inbox_limit: int = 20_000
+    outbox_limit: int = 256 * 1024 * 1024
 
 
 DEFAULT_OPTIONS: Final = Options()
@@ -100,8 +110,8 @@ class Host:
 
     `config` has to fit `module`, and to have the node `id`; `data` is the node's directory. A bound
     socket may be given as `listener`; by default the node listens where the config says. `random`
-    draws the delays of timers. Raises `ConfigError`, `StorageError` and `ApplicationError`
-    (host/lifecycle.py) from `start`.
+    draws the delays of timers, and `clock` replaces the machine's clocks behind `now`. Raises
+    `ConfigError`, `StorageError` and `ApplicationError` (host/lifecycle.py) from `start`.
 
         async with Host(module, "a1", config, data, application) as host:
             await host.request(module.Propose("tea"))
@@ -120,6 +130,7 @@ class Host:
         open_store: OpenStore = SqliteStore,
         logger: Any = None,
         random: Random | None = None,
+        clock: SystemClock | None = None,
     ) -> None:
         if id not in config.nodes:
             known = ", ".join(config.nodes)
@@ -144,6 +155,9 @@ class Host:
         self._listener = listener
         self._open_store = open_store
         self._random = random
+        self._system_clock = clock or SystemClock()
+        self._durable_kinds = durable_kinds(module)
+        self._links: Links | None = None
         members = self._roles = nodes(module, self.cluster)
         self._addresses = {peer: config.nodes[peer].address for peer in members if peer != id}
         self._codec = MessageCodec(
@@ -238,8 +252,10 @@ class Host:
         if begins == "go on" and PAUSED in notes:
             resume(self.code, notes[PAUSED])
         incarnation = store.incarnation + 1
+        clock = await self._open_clock(notes)
         if options.trace is not None:
-            self._trace = Trace(options.trace, module, store.files.fingerprint)
+            read = None if clock is None else clock.read
+            self._trace = Trace(options.trace, module, store.files.fingerprint, read)
             self._trace.begin(
                 self.cluster,
                 self.id,
@@ -268,6 +284,8 @@ class Host:
             server_tls,
             dial_tls,
             legacy_hash(module),
+            once={class_ for class_, link in links(module).items() if link.once},
+            strict=bool(assumed(module, self.cluster)),
         )
         outbox, mark = self._outputs(store)
         self._steps = steps = Steps(
@@ -285,11 +303,13 @@ class Host:
             notes,
             outbox,
             mark,
+            clock,
         )
         self._staging = Staging(
             store.files, options.waiting_limit, options.message_limit, steps.staged, self.fail
         )
         self._admission = Admission(self._application, module, self._admitted)
+        self._add_services(self._peers, steps, self._staging, notes, clock)
         self._application_started = True
         await lifecycle.start(self._application, self)
         steps.begin()
@@ -311,6 +331,46 @@ class Host:
                     risk="a node that starts on an empty disk can lose acknowledged writes",
                     advice="put `require_init = true` at the top of the cluster file",
                 )
+
+    async def _open_clock(self, notes: Mapping[Any, Any]) -> NodeClock | None:
+        """Return the clock behind `now`, if the module has clocks."""
+        if clock_drift(self.module) is None:
+            return None
+        clock = NodeClock(self._system_clock, notes)
+        if clock.lost:
+            self.logger.error(
+                "wall clock went back",
+                seconds=round(clock.lost / 1e9, 3),
+                effect="the node's clock continues from its last reading, without the downtime",
+                risk="properties that depend on clocks may not hold",
+            )
+        await clock.ready()
+        return clock
+
+    def _add_services(
+        self,
+        peers: Peers,
+        steps: Steps,
+        staging: Staging,
+        notes: Mapping[Any, Any],
+        clock: NodeClock | None,
+    ) -> None:
+        """Provide the durable links and monitor the drift bound, if the module has them."""
+        module, options, codec = self.module, self.options, self._codec
+        if kinds := self._durable_kinds:
+            intake = Intake(
+                peers, kinds, codec.decode, self._admission, staging, steps.add, self.fail
+            )
+            limits = options.outbox_limit, options.inbox_limit
+            self._links = Links(module, self.id, notes, codec.encode, intake, steps.wake, *limits)
+            steps.use(self._links)
+            peers.services.append(self._links)
+            self.registry.register(self._links)
+        if clock is not None and (drift := clock_drift(module)) is not None:
+            monitor = DriftMonitor(peers, clock.read, drift)
+            monitor.violations[self.id] = int(clock.lost > 0)
+            peers.services.append(monitor)
+            self.registry.register(monitor)
 
     def _outputs(self, store: Store) -> tuple[Outbox | None, Callable[[int], None]]:
         """Return the outputs that are stored, and what writes down how many of them are taken."""
@@ -405,6 +465,11 @@ class Host:
     def failed(self) -> bool:
         """Whether the node has failed."""
         return self._failure is not None
+
+    def link_counts(self) -> dict[NodeId, tuple[int, int]]:
+        """Return how many fifo and reliable messages each peer has acknowledged, and was sent."""
+        channels = {} if self._links is None else self._links.channels
+        return {id: (c.outgoing.acknowledged, c.outgoing.end) for id, c in channels.items()}
 
     def check_data(self) -> None:
         """Raise `StorageError` if the node has ended since its directory cannot be used."""
@@ -522,6 +587,8 @@ class Host:
         steps = self._steps
         if steps is None or not steps.running:
             return
+        if kind in self._durable_kinds:
+            raise LinkError(f"a frame of kind {kind} outside its durable link")
         try:
             message = self._codec.decode(kind, body, peer)
         except AheadError as error:

@@ -7,10 +7,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.contract import Module, NodeId, clock_drift, links
 from accordant_runtime.host.config import ClusterConfig
 from accordant_runtime.host.zero import choose, remembered
 from accordant_runtime.membership import parameters
+from accordant_runtime.shared import encode_shared
 from accordant_runtime.storage.store import Identity
 from accordant_runtime.types import spec_name
 
@@ -41,8 +42,27 @@ def describe(module: Module, cluster: Any, constants: Mapping[str, object]) -> s
             "roles": members,
             "parameters": dict(sorted(parameters(module, cluster).items())),
             "constants": {name: codec.encode(constants[name]) for name in sorted(constants)},
+            **assumed(module, cluster),
         }
     )
+
+
+def assumed(module: Module, cluster: Any) -> dict[str, str]:
+    """Return the module's links, drift bound and shared constants as text; empty if it has none.
+
+    They are part of the stored identity and of the handshake. So a runtime that does not know them,
+    and would run the module without them, can neither open a node's data nor join its cluster.
+    """
+    found = {
+        f"shared constant {name}": json.dumps(value, sort_keys=True)
+        for name, value in sorted(encode_shared(module, cluster).items())
+    }
+    if table := links(module):
+        named = {name: table[class_] for name, class_ in module.MESSAGES.items() if class_ in table}
+        found["links"] = json.dumps(named, sort_keys=True)
+    if (drift := clock_drift(module)) is not None:
+        found["clock drift"] = "/".join(map(str, drift))
+    return found
 
 
 def shared(
@@ -60,7 +80,7 @@ def shared(
     }
     fixed = {f"parameter {name}": str(v) for name, v in parameters(module, cluster).items()}
     owners = {f"owner of `zero` for {role}": node for role, node in zero.items()}
-    found, codec = members | fixed | owners, Codec(module)
+    found, codec = members | fixed | owners | assumed(module, cluster), Codec(module)
     for node in config.nodes.values() if hasattr(module, "broken_assumptions") else ():
         constants = {
             spec_name(module.ROLES[node.role], name): codec.encode(value)

@@ -17,7 +17,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import ssl
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Collection, Coroutine, Mapping
 from contextlib import suppress
 from functools import partial
 from random import Random
@@ -87,6 +87,26 @@ class Receiver(Protocol):
         """Whether so much waits to be handled that no more is to be read for now."""
 
 
+class Service(Protocol):
+    """Uses the connections for frames of its own `kinds`."""
+
+    @property
+    def kinds(self) -> Collection[int]:
+        """The kinds of its frames."""
+
+    def connected(self, peer: NodeId) -> None:
+        """Start on a new connection, which may replace another."""
+
+    def disconnected(self, peer: NodeId) -> None:
+        """Learn that the connection has ended."""
+
+    def writable(self, peer: NodeId) -> None:
+        """Learn that a paused connection has drained."""
+
+    def frame(self, peer: NodeId, kind: int, body: bytes) -> None:
+        """Take a frame; `FrameError` if it is invalid."""
+
+
 class Connection(asyncio.Protocol):
     """One connection, from its first byte to its last; `peer` is known after the handshake.
 
@@ -151,6 +171,10 @@ class Connection(asyncio.Protocol):
 
     def _take(self, peer: NodeId, kind: int, body: Body) -> None:
         """Take a frame of any kind."""
+        for service in self._peers.services:
+            if kind in service.kinds:
+                service.frame(peer, kind, bytes(body))
+                return
         if kind in (BEGINNING, PIECE):
             whole = self._assembler.add(kind, body)
             if whole is None:
@@ -187,6 +211,8 @@ class Connection(asyncio.Protocol):
         self.paused = False
         if self.peer is not None:
             self.peer.resume()
+            for service in self._peers.services:
+                service.writable(self.peer.id)
 
     def abort(self) -> None:
         """Close the connection at once."""
@@ -271,6 +297,8 @@ class Connection(asyncio.Protocol):
         problem = objection(own, hello, self._peers.legacy)
         if problem is not None:
             return problem
+        if hello.format == OLDER and self._peers.strict:
+            return "it runs an older runtime, which does not provide what the spec assumes"
         if hello.sender not in self._peers.members:
             return f"no other node of the cluster is called {hello.sender!r:.80}"
         if self._certified is not None and self._certified != hello.sender:
@@ -299,6 +327,8 @@ class Connection(asyncio.Protocol):
         peers.statistics.connected[peer.id] = 1
         peers.logger.info("connected", peer=peer.id)
         peer.connect(self)
+        for service in peers.services:
+            service.connected(peer.id)
         if old is not None:
             peers.logger.info("connection replaced", peer=peer.id)
             old.abort()
@@ -331,6 +361,8 @@ class Connection(asyncio.Protocol):
         peer = self.peer
         if peer is not None and peer.connection is self:
             peer.disconnect()
+            for service in peers.services:
+                service.disconnected(peer.id)
             peers.statistics.connected[peer.id] = 0
             peers.logger.info("disconnected", peer=peer.id)
         if not self.closed.done():
@@ -356,7 +388,14 @@ class Peers:
         server_tls: ssl.SSLContext | None,
         dial_tls: ssl.SSLContext | None,
         legacy: str | None = None,
+        *,
+        once: Collection[type] = (),
+        strict: bool = False,
     ) -> None:
+        """`once` are the messages whose copies count; `strict` refuses the older handshake."""
+        self.services: list[Service] = []
+        self.strict = strict
+        self._once = once
         self.loop = loop
         self.receiver = receiver
         self.members = {
@@ -403,7 +442,7 @@ class Peers:
         for effect in sends:
             receiver, message = effect.receiver, effect.message
             peer = members[receiver]
-            if peer.large and peer.carries(message):
+            if peer.large and type(message) not in self._once and peer.carries(message):
                 continue
             if message is not last:
                 try:
@@ -427,6 +466,14 @@ class Peers:
         if peer not in self._ignored:
             self._ignored.add(peer)
             self.logger.warning("ignored", kind=error.reason, reason=str(error), peer=peer)
+
+    def refuse(self, peer: NodeId, error: FrameError) -> None:
+        """Close the connection to a peer because of a frame that it has sent earlier."""
+        self.statistics.refuse(error.reason)
+        self.logger.warning("refused", kind=error.reason, reason=str(error), peer=peer)
+        connection = self.members[peer].connection
+        if connection is not None:
+            connection.abort()
 
     def _run(self, work: Coroutine[Any, Any, None]) -> None:
         task = self.loop.create_task(work)

@@ -151,6 +151,11 @@ class RunningTimers:
         if self._now.pop(timer, None) is not None:
             self._touched[timer] = None
 
+    @property
+    def changed(self) -> bool:
+        """Whether there is anything to be noted."""
+        return any(self._now.get(timer) != self._noted.get(timer) for timer in self._touched)
+
     def changes(self) -> Iterator[tuple[Message, Bounds | None]]:
         """Yield what is to be noted: timers with their bounds, None for those that do not run."""
         for timer in self._touched:

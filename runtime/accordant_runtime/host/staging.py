@@ -21,12 +21,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
+from accordant_runtime.host.events import Event as Event
 from accordant_runtime.storage.files import ValueFile, ValueFiles
 
-Event: TypeAlias = tuple[int, Any, Any]
-"""An event as it is in a host's inbox."""
+Ready: TypeAlias = Callable[[Event, Sequence[ValueFile]], None]
 
 
 class Staging:
@@ -41,7 +41,7 @@ class Staging:
         files: ValueFiles,
         limit: int,
         most: int,
-        ready: Callable[[Event, Sequence[ValueFile]], None],
+        ready: Ready,
         failed: Callable[[BaseException], None],
     ) -> None:
         self._files = files
@@ -62,14 +62,15 @@ class Staging:
         """Whether there is room for a message with these values."""
         return not self._size or self._size + sum(map(len, values)) <= self._limit
 
-    def put(self, event: Event, values: Sequence[bytes]) -> None:
-        """Have an event wait until its large values are durable."""
-        task = asyncio.get_running_loop().create_task(self._stage(event, values))
+    def put(self, event: Event, values: Sequence[bytes], ready: Ready | None = None) -> None:
+        """Have an event wait until its large values are durable; `ready` replaces the default."""
+        staging = self._stage(event, values, ready or self._ready)
+        task = asyncio.get_running_loop().create_task(staging)
         self._waiting[task] = event
         task.add_done_callback(self._waiting.pop)
         self._size += sum(map(len, values))
 
-    async def _stage(self, event: Event, values: Sequence[bytes]) -> None:
+    async def _stage(self, event: Event, values: Sequence[bytes], ready: Ready) -> None:
         held = []
         try:
             for value in values:
@@ -81,7 +82,7 @@ class Staging:
             return
         finally:
             self._size -= sum(map(len, values))
-        self._ready(event, held)
+        ready(event, held)
 
     def _written(self, value: bytes) -> asyncio.Future[ValueFile]:
         """Return what will be the file of a value, the same for all that are equal."""

@@ -25,11 +25,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from itertools import islice
 from random import Random
 from time import perf_counter
 from typing import Any, Final, Protocol
 
 from accordant_runtime.contract import (
+    NANOSECONDS,
     Arm,
     Disarm,
     Effects,
@@ -48,9 +50,11 @@ from accordant_runtime.contract import (
 from accordant_runtime.effects import Questions, carrier
 from accordant_runtime.host.application import Application
 from accordant_runtime.host.clocks import Sleep
+from accordant_runtime.host.events import COMMIT, DELIVER, FIRST, REQUEST, STAGED, TIMEOUT, Event
+from accordant_runtime.host.links import Links
+from accordant_runtime.host.node_clock import ClockedTimers, NodeClock
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.restarts import PAUSED, TIMERS, WHOLE, Beginning, RunningTimers
-from accordant_runtime.host.staging import Event
 from accordant_runtime.host.states import States
 from accordant_runtime.host.statistics import Statistics
 from accordant_runtime.host.timers import Timers
@@ -61,14 +65,6 @@ from accordant_runtime.storage.files import ValueFile
 from accordant_runtime.storage.store import NOTES, Store
 from accordant_runtime.types import Types
 from accordant_runtime.wire.pieces import Large
-
-# Kinds of events in the inbox.
-DELIVER: Final = 0
-REQUEST: Final = 1
-TIMEOUT: Final = 2
-FIRST: Final = 3
-STAGED: Final = 4
-"""No event: the files of the event before it, to be released when that is durable."""
 
 _FAILURES: Final = Exception, asyncio.CancelledError
 """Steps run in no task, so a `CancelledError` there is an error of the application."""
@@ -103,6 +99,7 @@ class Batch:
     __slots__ = (
         "files",
         "inbox",
+        "links",
         "outbox",
         "outputs",
         "requests",
@@ -128,6 +125,7 @@ class Batch:
         self.running = running
         self.outbox = outbox
         self.write = write
+        self.links: Links | None = None
         self.inbox: list[Event] = []
         self.size = 0
         self.files: list[ValueFile] = []
@@ -144,7 +142,10 @@ class Batch:
 
     def send(self, node: NodeId, effect: Send) -> None:
         """Have a message leave after the commit; what the node sends itself, it gets at once."""
-        if effect.receiver == node:
+        links = self.links
+        if links is not None and effect.message.__class__ in links.classes:
+            links.send(effect.receiver, effect.message)
+        elif effect.receiver == node:
             self.inbox.append((DELIVER, effect.message, node))
         else:
             self.sends.append(effect)
@@ -186,7 +187,8 @@ class Steps:
     At most `limit` events are stepped together. `check` normalizes the answer to the named
     question. `beginning` is the first step, if there is one, and `notes` are those of the
     store. `random` draws the delays of timers. `outbox` has the outputs that are stored, if any
-    are; `mark` is told the number up to which all are taken.
+    are; `mark` is told the number up to which all are taken. `clock` gives `now`, if the module has
+    clocks.
     """
 
     def __init__(
@@ -205,6 +207,7 @@ class Steps:
         notes: Mapping[Any, Any],
         outbox: Outbox | None,
         mark: Callable[[int], None],
+        clock: NodeClock | None = None,
     ) -> None:
         self.running = True
         self._mark = mark
@@ -223,8 +226,13 @@ class Steps:
         self._questions = Questions(node.module)
         types = Types(node.module)
         single = [c for c in node.module.TIMERS.values() if not types.of_class(c).names]
-        self._timers = Timers(loop, self._fire, single, random)
-        self._sleep = Sleep()
+        self._clock = clock
+        self._now: int | None = None  # of the step being taken
+        if clock is None:
+            self._timers, self._sleep = Timers(loop, self._fire, single, random), Sleep()
+        else:
+            self._timers = ClockedTimers(loop, self._fire, single, random, clock.read)
+            self._sleep = Sleep(clock.asleep)
         self._states = States(loop, node)
         self._outbox = outbox
         pauses = node.code.ROLE in pausing(node.module)
@@ -247,6 +255,10 @@ class Steps:
             self._paused = {timer: (left, left) for timer, left in notes.get(TIMERS, ())}
         self._carry_out = carrier(node.module, self._batch)
         self._scheduled = True  # what comes now waits for the first step
+
+    def use(self, links: Links) -> None:
+        """Send and consume fifo and reliable messages through `links`."""
+        self._batch.links = links
 
     def begin(self) -> None:
         """Take the first step in the next turn of the loop.
@@ -282,6 +294,12 @@ class Steps:
             self._scheduled = True
             self._loop.call_soon(self.flush)
 
+    def wake(self) -> None:
+        """Take steps soon, because events that were delayed may be stepped now."""
+        if not self._scheduled:
+            self._scheduled = True
+            self._loop.call_soon(self.flush)
+
     def staged(self, event: Event, files: Sequence[ValueFile]) -> None:
         """Take an event whose large values are durable, in these files."""
         if self.running:
@@ -303,6 +321,8 @@ class Steps:
         """Step all that has arrived."""
         for _ in range(self.waiting // self._limit + 1):
             self.flush()
+        if self._batch.links is not None:
+            self._batch.links.finish()
 
     def pause(self, state: object) -> None:
         """Store what is not durable of a node that has finished, to go on from there."""
@@ -321,7 +341,8 @@ class Steps:
         self._states.close()
         self._timers.close()
         batch = self._batch
-        for kind, _, future in batch.inbox:
+        delayed = [] if batch.links is None else batch.links.close()
+        for kind, _, future in (*delayed, *batch.inbox):
             if kind == REQUEST:
                 abandon(future)
         for future, _ in batch.requests:
@@ -348,9 +369,9 @@ class Steps:
         if not self.running:
             return
         self._states.look()
-        if self._batch.inbox:
-            self._scheduled = True
-            self._loop.call_soon(self.flush)
+        links = self._batch.links
+        if self._batch.inbox or (links is not None and links.runnable):
+            self.wake()
         peers = self._peers
         if peers.held and not peers.receiver.busy:
             peers.resume()
@@ -373,9 +394,12 @@ class Steps:
         inbox while it is worked on, and belongs to the same batch: it does not leave the node, and
         need not wait for the disk.
         """
-        node, batch, most, taken = self._node, self._batch, self._limit, 0
-        inbox, code, own = batch.inbox, node.code, node.id
-        deliver, request, timeout = code.deliver, code.request, code.timeout
+        node, batch, most = self._node, self._batch, self._limit
+        inbox, code, own, links = batch.inbox, node.code, node.id, batch.links
+        methods: Any = code.deliver, code.request, code.timeout, code.start, code.recover
+        if self._clock is not None:
+            methods = [partial(self._with_now, self._clock, method) for method in methods]
+        deliver, request, timeout, start, recover = methods
         persist_type, ask_type = node.module.Persist, node.module.Ask
         sends, writes, requests, carry_out = (
             batch.sends,
@@ -386,11 +410,9 @@ class Steps:
         steps, ignored = node.statistics.steps, node.statistics.ignored
         claim, running, trace = self._timers.claim, self._running, self.trace
         effects: Effects | None
-        for kind, content, about in inbox:
-            taken += 1
-            if taken > most:
-                taken -= 1
-                break
+        for kind, content, about in (
+            islice(inbox, most) if links is None else links.events(inbox, most)
+        ):
             if kind == DELIVER:
                 effects = deliver(content, about)
             elif kind == REQUEST:
@@ -404,14 +426,14 @@ class Steps:
             elif kind == STAGED:
                 batch.files += content
                 continue
-            elif content == "go on":
-                batch.size += 1  # no step, but it has to be stored that the node is back
+            elif kind == COMMIT or content == "go on":
+                batch.size += 1  # no step, but something to store, such as that the node is back
                 continue
             else:
-                effects = code.start() if content == "start" else code.recover()
+                effects = start() if content == "start" else recover()
             batch.size += 1
             first = effects[0].__class__ if effects else None
-            if first is persist_type and sends and not writes and self._incarnation is None:
+            if first is persist_type and sends and not writes and self._is_clean():
                 self._send_ahead()
             if first is ask_type:
                 effects = self._ask(self._step(kind, content, about), effects)
@@ -430,18 +452,34 @@ class Steps:
             steps[name] += 1
             if effects:
                 carry_out(own, effects)
-        batch.inbox = inbox[taken:]
+        if links is None:
+            del inbox[:most]
+
+    def _with_now(
+        self, clock: NodeClock, method: Callable[..., Effects | None], *event: object
+    ) -> Effects | None:
+        self._now = clock.reserve(self._batch.note) // NANOSECONDS
+        return method(*event, now=self._now)
+
+    def _is_clean(self) -> bool:
+        """Whether the batch has nothing to commit so far, apart from its writes."""
+        links, running = self._batch.links, self._running
+        return (
+            self._incarnation is None
+            and (links is None or not links.dirty)
+            and (running is None or not running.changed)
+        )
 
     def _step(self, kind: int, content: Any, about: Any) -> Handled:
         """Return an event as a step."""
-        own = self._node.id
+        own, now = self._node.id, self._now
         if kind == DELIVER:
-            return Deliver(own, about, content)
+            return Deliver(own, about, content, now=now)
         if kind == REQUEST:
-            return Request(own, content)
+            return Request(own, content, now=now)
         if kind == TIMEOUT:
-            return Timeout(own, content)
-        return Start(own) if content == "start" else Recover(own)
+            return Timeout(own, content, now=now)
+        return Start(own, now=now) if content == "start" else Recover(own, now=now)
 
     def _ask(self, step: Handled, effects: Effects | None) -> Effects | None:
         """Take a step with the answers that it needs.
@@ -480,6 +518,8 @@ class Steps:
         if self._running is not None:
             for timer, bounds in self._running.changes():
                 batch.note(timer, bounds)
+        if batch.links is not None:
+            batch.links.write(batch.note, committing=bool(writes))
         durable = bool(writes) or self._incarnation is not None
         if trace is not None:
             trace.batch(store.commits + durable)
@@ -497,6 +537,8 @@ class Steps:
             store.files.release(batch.files)
             batch.files.clear()
         batch.size = 0
+        if batch.links is not None:
+            batch.links.committed()
         if batch.sends:
             self._send()
         if batch.outputs:

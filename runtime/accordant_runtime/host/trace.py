@@ -50,6 +50,7 @@ from accordant_runtime.host.config import ConfigError
 from accordant_runtime.large import Fingerprint, fingerprint
 from accordant_runtime.membership import parameters
 from accordant_runtime.schedule import encode_step
+from accordant_runtime.shared import encode_shared
 from accordant_runtime.step import Handled
 
 VERSION: Final = 1
@@ -65,9 +66,14 @@ class Trace:
     """
 
     def __init__(
-        self, path: Path, module: Module, fingerprint: Callable[[bytes], Fingerprint] = fingerprint
+        self,
+        path: Path,
+        module: Module,
+        fingerprint: Callable[[bytes], Fingerprint] = fingerprint,
+        clock: Callable[[], int] | None = None,
     ) -> None:
-        """`fingerprint` may know those that were made before."""
+        """`fingerprint` may know those that were made before; `clock` reads the node's clock."""
+        self._clock = clock
         self._path = path
         self._codec = Codec(module, fingerprint)
         self._module = module
@@ -94,6 +100,7 @@ class Trace:
     ) -> None:
         """Write that a life of the node begins, or, if it `goes_on`, that it has only paused."""
         module = self._module
+        shared = encode_shared(module, cluster)
         self._add(
             {
                 "begin": {
@@ -108,9 +115,10 @@ class Trace:
                     },
                     "parameters": parameters(module, cluster),
                     "constants": self._codec.encode_constants(role, constants),
+                    **({"shared": shared} if shared else {}),
                     "incarnation": incarnation,
                     "commits": commits,
-                    "time": time.time_ns(),
+                    **self._times(),
                     **({"goes_on": True} if goes_on else {}),
                 }
             }
@@ -125,7 +133,7 @@ class Trace:
 
     def batch(self, commit: int) -> None:
         """Write the steps that were noted; `commit` is the number of commits that is to follow."""
-        self._add({"batch": commit, "time": time.time_ns()})
+        self._add({"batch": commit, **self._times()})
         self._flush()
 
     def done(self, commit: int) -> None:
@@ -144,6 +152,11 @@ class Trace:
         finally:
             os.close(self._file)
             self._file = -1
+
+    def _times(self) -> dict[str, int]:
+        if self._clock is None:
+            return {"time": time.time_ns()}
+        return {"time": time.time_ns(), "clock": self._clock()}
 
     def _add(self, data: Any) -> None:
         self._lines.append(_json(data))

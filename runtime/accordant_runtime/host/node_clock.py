@@ -1,0 +1,151 @@
+"""The clock behind `now`: it counts suspension, survives restarts, and never runs backwards.
+
+It is the machine's clock since boot plus an offset. A note in the store has that offset, so a
+restart within one boot continues the clock exactly. After a reboot only the wall clock knows how
+much time has passed, so the note also pairs a reading with the wall-clock time.
+
+Steps that commit nothing use readings too. The note therefore reserves a second of readings, and is
+renewed before any later one leaves the node. If the wall clock does not put the node past the
+reservation, it waits that second out: jumping there would make the clock run fast.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
+from random import Random
+from typing import Any, Final, NamedTuple
+
+from accordant_runtime.contract import NANOSECONDS, Message
+from accordant_runtime.host.clocks import CLOCK
+from accordant_runtime.host.timers import Timers
+
+NOTE: Final = "clock"
+RESERVED: Final = 1_000_000_000
+"""Nanoseconds."""
+
+_BOOT_ID: Final = Path("/proc/sys/kernel/random/boot_id")
+
+
+class SystemClock:
+    """The machine's clocks, in nanoseconds. A test can pass a subclass to `Host` as `clock`."""
+
+    def elapsed(self) -> int:
+        """Return the time since boot, including suspension."""
+        return time.clock_gettime_ns(CLOCK)
+
+    def wall(self) -> int:
+        """Return the time since 1970."""
+        return time.time_ns()
+
+    def boot(self) -> str:
+        """Return a name that changes whenever `elapsed` starts over; empty if there is none."""
+        try:
+            return _BOOT_ID.read_text("ascii").strip()
+        except OSError:
+            return ""
+
+
+class _Anchor(NamedTuple):
+    """The note: a reading, the wall-clock time at that instant, and the offset in one boot."""
+
+    reading: int
+    wall: int
+    boot: str
+    offset: int
+
+
+class NodeClock:
+    """A node's clock, in nanoseconds; `lost` is how far the wall clock is known to have gone back.
+
+    It must not be read before `ready` has returned.
+    """
+
+    def __init__(self, system: SystemClock, notes: Mapping[Any, Any]) -> None:
+        self._system = system
+        self._boot = system.boot()
+        self._reserved = 0  # by this incarnation
+        self._last = 0  # no earlier reading is above it
+        self.lost = 0
+        elapsed, wall = system.elapsed(), system.wall()
+        if NOTE not in notes:
+            self._offset = max(0, wall) - elapsed
+            return
+        anchor = _Anchor(*notes[NOTE])
+        if self._boot and self._boot == anchor.boot and elapsed + anchor.offset >= anchor.reading:
+            self._offset = anchor.offset
+            return
+        self.lost = max(0, anchor.wall - wall)
+        self._offset = anchor.reading + max(0, wall - anchor.wall) - elapsed
+        self._last = anchor.reading + RESERVED
+
+    async def ready(self) -> None:
+        """Wait until the clock has passed every reading that an earlier boot may have used."""
+        while (missing := self._last - self._system.elapsed() - self._offset) > 0:
+            await asyncio.sleep(missing / 1e9 + 0.001)
+
+    def read(self) -> int:
+        """Return the reading."""
+        reading = self._system.elapsed() + self._offset
+        if reading > self._last:
+            self._last = reading
+        return self._last
+
+    def reserve(self, note: Callable[[object, object], None]) -> int:
+        """Return the reading for a step, and renew the note if it does not cover that."""
+        reading = self.read()
+        if reading >= self._reserved:
+            self._reserved = reading + RESERVED
+            note(NOTE, tuple(_Anchor(reading, self._system.wall(), self._boot, self._offset)))
+        return reading
+
+    def asleep(self) -> float:
+        """Return by how many seconds this clock is ahead of the event loop's, for `Sleep`."""
+        return self._system.elapsed() / 1e9 - time.monotonic()
+
+
+class ClockedTimers(Timers):
+    """Timers that never fire early on a node's clock, whatever the event loop's clock does."""
+
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        fire: Callable[[Message, int], None],
+        single: Iterable[type],
+        random: Random | None,
+        read: Callable[[], int],
+    ) -> None:
+        super().__init__(loop, fire, single, random)
+        self._read = read
+        self._earliest: dict[Message, int] = {}
+
+    def arm(self, timer: Message, low: int, high: int) -> None:
+        """Start or restart a timer."""
+        self._earliest[timer] = self._read() + low * NANOSECONDS
+        super().arm(timer, low, high)
+
+    def disarm(self, timer: Message) -> None:
+        """Stop a timer."""
+        self._earliest.pop(timer, None)
+        super().disarm(timer)
+
+    def claim(self, timer: Message, number: int) -> bool:
+        """Say whether a timer is due; one that woke early runs on."""
+        earliest, missing = self._earliest.get(timer, 0), self._missing(timer)
+        if not super().claim(timer, number):
+            return False
+        if missing > 0:
+            self._earliest[timer] = earliest
+            super().arm(timer, missing, missing)
+            return False
+        self._earliest.pop(timer, None)
+        return True
+
+    def left(self) -> dict[Message, int]:
+        """Return the armed timers with their remaining milliseconds, never rounded down."""
+        return {timer: max(left, self._missing(timer)) for timer, left in super().left().items()}
+
+    def _missing(self, timer: Message) -> int:
+        return -((self._read() - self._earliest.get(timer, 0)) // NANOSECONDS)
