@@ -292,7 +292,7 @@ def test_an_application_that_is_not_there_leaves_no_trace(tmp_path: Path) -> Non
     ("arguments", "text"),
     [
         (("nowhere.py",), "cannot be read"),
-        ((str(SHARDS),), "torture is for the key-value service"),
+        ((str(SHARDS), "--workload", "kv"), "is for the key-value service"),
         ((str(SHARDS), "--data", "caf\udce9"), r"'caf\udce9' is not UTF-8"),
     ],
 )

@@ -25,6 +25,7 @@ from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.process import application_factory
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
+from accordant_runtime.shared import SHARED
 from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock, StorageError
 
 from accordant.api.calls import sizes_of
@@ -210,6 +211,7 @@ async def _up(options: argparse.Namespace) -> int:
             application_factory(options.app)  # a mistake is told here, once, and not by each node
         module, asked = load(options.module), number_or_sizes(options.nodes)
         constants = constants_of(module, sizes(module, asked), options.constants)
+        shared = constants.pop(SHARED, {})
         answers = _answers(module, options.answer or ())
         if options.app is None:
             _check_answered(module, answers)
@@ -226,6 +228,7 @@ async def _up(options: argparse.Namespace) -> int:
         trace=not options.no_trace,
         links=not options.direct,
         constants=constants,
+        shared=shared,
         answers=answers,
         note_outputs=True,
         notice=notice,

@@ -155,7 +155,8 @@ def constants_option(parser: Parser, default: str) -> None:
     """Add `--constants`; `default` says what constants are that it does not give."""
     parser.file(
         "--constants",
-        f"the values of `const` variables, a TOML table for each role or node (default: {default})",
+        "the values of constants: a TOML table for each role or node, and `[constants]` for "
+        f"shared ones (default: {default})",
     )
 
 
@@ -165,12 +166,12 @@ def add_torture(
     """Add `torture` to the commands of a parser."""
     parser = commands.add_parser(
         "torture",
-        help="test the key-value store under load and fault injection",
+        help="test real nodes under load and fault injection",
         description=(
             "Run a client workload while killing, pausing and partitioning nodes, clogging links, "
-            "and injecting disk faults and clock jumps. Exit code 0: no acknowledged write was "
-            "lost, the history is linearizable, and every step conforms to the model; 1: a check "
-            "failed; 2: invalid input; 3: unknown."
+            "and injecting disk faults and clock jumps. Exit code 0: every step conforms to the "
+            "model, and for the key-value store no acknowledged write was lost and the history is "
+            "linearizable; 1: a check failed; 2: invalid input; 3: unknown."
         ),
     )
     parser.add_argument("module", type=library.module, metavar="MODULE")
@@ -182,7 +183,13 @@ def add_torture(
         help="duration of the load (default 60); Ctrl-C ends it early",
     )
     parser.integer("--seed", "the random seed of the faults (default 0)", 0)
-    parser.count("--nodes", "number of nodes (default 3)", 3)
+    _nodes(parser)
+    parser.add_argument(
+        "--workload",
+        choices=("kv", "random"),
+        help="clients of the key-value store, or random requests (default: kv for a Raft module)",
+    )
+    constants_option(parser, "random values")
     parser.count("--clients", "number of concurrent clients (default 8)", 8)
     parser.add_argument(
         "--rate",
@@ -199,7 +206,7 @@ def add_torture(
         "--app",
         type=library.application,
         metavar="MODULE:FACTORY",
-        help="the service to test (default: the bundled key-value store)",
+        help="the service to test (default: the bundled key-value store, or none)",
     )
     parser.directory(
         "--data", "directory for data, traces and results (default: a new temporary directory)"

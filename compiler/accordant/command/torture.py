@@ -1,4 +1,4 @@
-"""`accordant torture`: the key-value cluster under load and faults, and what the checks say."""
+"""`accordant torture`: a cluster under load and faults, and what the checks say."""
 
 from __future__ import annotations
 
@@ -20,13 +20,18 @@ from accordant_runtime.checking import CheckingError
 from accordant_runtime.checking.recorded import TraceError
 from accordant_runtime.checking.trace import Conforms, Deviates, Unfinished
 from accordant_runtime.cluster.errors import ClusterFailure
-from accordant_runtime.cluster.plan import Layout
+from accordant_runtime.cluster.plan import Layout, sizes
 from accordant_runtime.contract import Module
 from accordant_runtime.history.check import Illegal, Linearizable, Unknown, Verdict
+from accordant_runtime.host.config import ConfigError
 from accordant_runtime.load import LoadError, load
+from accordant_runtime.membership import ClusterError
+from accordant_runtime.shared import SHARED
 
+from accordant.api.members import constants_of
 from accordant.api.modules import module_of
 from accordant.command.arguments import check_text
+from accordant.command.cluster import number_or_sizes
 from accordant.command.console import progress
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_spec_of
@@ -68,7 +73,7 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
                 raise UsageError(
                     f"{directory / name} would be overwritten; choose another directory"
                 )
-        result = _torture(options, plan, directory)
+        result = _torture(options, plan, directory, _is_random(module, options))
         if not options.json:
             _print(result, plan, directory)
             sys.stdout.flush()  # the check of the steps may take long
@@ -113,16 +118,24 @@ def _module_and_spec(options: argparse.Namespace) -> tuple[Module, Compiled | No
         module = load(options.module)
     except LoadError as error:
         raise UsageError(str(error)) from None
-    for name in ("Submit", "Read"):
+    for name in () if _is_random(module, options) else ("Submit", "Read"):
         if name not in module.REQUESTS:
             raise UsageError(
-                f"torture is for the key-value service, which runs on Raft; {module.PROTOCOL} has "
-                f"no request `{name}`"
+                "this workload is for the key-value service, which runs on Raft; "
+                f"{module.PROTOCOL} has no request `{name}`. Use --workload random"
             )
     if options.no_trace:
         return module, None
     otherwise = "skip trace validation with --no-trace"
     return module, compile_spec_of(module, options.module, options.spec, otherwise)
+
+
+def _is_random(module: Module, options: argparse.Namespace) -> bool:
+    """Whether the workload is random requests, and not clients of the key-value store."""
+    if options.workload is not None:
+        return bool(options.workload == "random")
+    needed = {"Submit", "Read"} if options.app else {"Submit", "Read", "Keep"}
+    return not needed <= module.REQUESTS.keys()
 
 
 def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
@@ -136,10 +149,18 @@ def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
         unknown = [name for name in faults if name not in FAULTS]
         if unknown:
             raise UsageError(f"--faults: there is no `{unknown[0]}`; use {', '.join(FAULTS)}")
+    asked = number_or_sizes(options.nodes)
+    try:
+        constants = constants_of(module, sizes(module, asked), options.constants)
+        shared = constants.pop(SHARED, {})
+    except (ClusterError, ConfigError) as error:
+        raise UsageError(str(error)) from None
     plan = TortureOptions(
         seconds=options.seconds,
         seed=options.seed,
-        nodes=options.nodes,
+        nodes=asked,
+        constants=constants,
+        shared=shared,
         faults=faults,
         load=LoadOptions(clients=options.clients, rate=options.rate),
         tls=options.tls,
@@ -148,25 +169,28 @@ def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
     return plan if options.app is None else replace(plan, application=options.app)
 
 
-def _torture(options: argparse.Namespace, plan: TortureOptions, directory: Path) -> Result:
-    from accordant_runtime.cluster.torture import judge_history, torture
+def _torture(
+    options: argparse.Namespace, plan: TortureOptions, directory: Path, random: bool
+) -> Result:
+    from accordant_runtime.cluster.torture import judge_history, torture, torture_randomly
     from accordant_runtime.cluster.view import happening_line
 
     async def run() -> tuple[Result, list[Operation]]:
-        return await torture(
-            options.module,
-            directory,
-            plan,
-            ending=_first_interrupt(),
-            notice=lambda happening: print(happening_line(happening), file=log, flush=True),
-            advance=lambda seconds: advance(int(seconds), int(plan.seconds), "s"),
-        )
+        hooks: dict[str, Any] = {
+            "ending": _first_interrupt(),
+            "notice": lambda happening: print(happening_line(happening), file=log, flush=True),
+            "advance": lambda seconds: advance(int(seconds), int(plan.seconds), "s"),
+        }
+        if random:
+            return await torture_randomly(options.module, directory, plan, **hooks), []
+        return await torture(options.module, directory, plan, **hooks)
 
     with ExitStack() as stack:
         log = stack.enter_context(_log(directory))
         advance = stack.enter_context(progress("torture", enabled=not options.json))
         result, operations = asyncio.run(run())
-    judge_history(result, operations, plan.bounds)
+    if not random:
+        judge_history(result, operations, plan.bounds)
     return result
 
 
@@ -228,22 +252,23 @@ def _check_trace(
 
 
 def _print(result: Result, plan: TortureOptions, directory: Path) -> None:
-    print(f"torture: {result.seconds:g} s, seed {plan.seed}, {plan.nodes} nodes")
+    print(f"torture: {result.seconds:g} s, seed {plan.seed}, {result.nodes} nodes")
     faults = ", ".join(f"{name} {count}" for name, count in result.faults.items())
     print(f"  faults      {faults or 'none'}")
     print(f"  operations  {result.operations:,}, {result.unanswered:,} of them without an answer")
     found = result.acknowledged - len(result.wrong)
     if result.stuck is not None:
         print(f"  stuck       {result.stuck}")
-    elif not result.acknowledged:
+    elif not result.acknowledged and not result.random:
         print("  writes      none acknowledged, so durability was not checked")
-    else:
+    elif not result.random:
         print(f"  writes      {result.acknowledged:,} acknowledged, {found:,} read back")
     for key, there in list(result.wrong.items())[:_SHOWN]:
         print(f"    lost      {key}: found {there}")
     for death in result.deaths:
         print(f"  died        {death}")
-    print(f"  history     {_history(result.history)}")
+    if not result.random:
+        print(f"  history     {_history(result.history)}")
     if result.picture is not None:
         print(f"    picture   {result.picture}")
     print(f"  directory   {directory}")
@@ -280,7 +305,8 @@ def _data(result: Result, plan: TortureOptions, directory: Path) -> dict[str, An
         "outcome": result.outcome,
         "seconds": result.seconds,
         "seed": plan.seed,
-        "nodes": plan.nodes,
+        "nodes": result.nodes,
+        "workload": "random" if result.random else "kv",
         "faults": dict(result.faults),
         "errors": dict(result.errors),
         "operations": result.operations,

@@ -225,6 +225,8 @@ class Child:
         match order.do:
             case "status":
                 return self._status()
+            case "links":
+                return self.host.link_counts()
             case "variables":
                 return variables(codec, self.host.code)
             case "request":

@@ -103,7 +103,7 @@ class Cluster:
     `environment` has variables that the applications find in the environment of their process.
     `store` is what opens a node's store, for tests with a wrong one. `notice` is called with what
     happens. Nodes are forked from one process, and so agree on the hashes of strings; with `apart`
-    they don't, as nodes on machines of their own.
+    they don't, as nodes on machines of their own. `shared` has the shared constants, by name.
 
     A cluster whose nodes died by themselves raises `ClusterFailure` when it is left, unless
     that was asked for.
@@ -128,6 +128,7 @@ class Cluster:
         log_level: str = "info",
         notice: Callable[[Happening], None] = lambda _: None,
         apart: bool = False,
+        shared: Mapping[str, object] | None = None,
     ) -> None:
         self._path = Path(module)
         self._asked = nodes
@@ -140,6 +141,7 @@ class Cluster:
         self._with_links = links
         self._answers = dict(answers or {})
         self._constants = constants or {}
+        self._shared = shared
         self._tell = app is None if tell is None else tell
         self._note_outputs = note_outputs
         self._store = store
@@ -206,7 +208,12 @@ class Cluster:
         self.layout = layout = Layout(self._data)
         self._lock = hold(layout)
         self.config = config = configure(
-            module, self._asked, layout, tls=self._tls, constants=self._constants
+            module,
+            self._asked,
+            layout,
+            tls=self._tls,
+            constants=self._constants,
+            shared=self._shared,
         )
         roles = {id: node.role for id, node in config.nodes.items()}
         self._requests = Requests(module, roles)
@@ -483,6 +490,33 @@ class Cluster:
                 text = f"no connection in {seconds:g} s: {pairs}"
                 raise TimeoutError("\n  ".join([text, *filter(None, refusals)]))
             await asyncio.sleep(0.02)
+
+    async def delivered(self, seconds: float = CONNECT_SECONDS) -> None:
+        """Wait until the fifo and reliable messages sent so far between running nodes are consumed.
+
+        Raises `TimeoutError`, which names the links that still hold some.
+        """
+        up = [id for id, process in self._processes.items() if process.state == "up"]
+        end, sent = time.monotonic() + seconds, await self._link_counts(up)
+        while True:
+            self.check()
+            counts = await self._link_counts(up)
+            late = [link for link in sent if counts[link][0] < sent[link][1]]
+            if not late:
+                return
+            if time.monotonic() > end:
+                links = ", ".join(f"{sender} to {receiver}" for sender, receiver in late)
+                raise TimeoutError(f"messages not consumed in {seconds:g} s: {links}")
+            await asyncio.sleep(0.02)
+
+    async def _link_counts(self, up: list[NodeId]) -> dict[tuple[NodeId, NodeId], list[int]]:
+        """Return how many messages are acknowledged and sent on each durable link."""
+        return {
+            (sender, receiver): counts
+            for sender in up
+            for receiver, counts in (await self.process(sender).order("links")).items()
+            if receiver in up
+        }
 
     async def _apart(self) -> list[tuple[NodeId, NodeId]]:
         """Return the pairs of nodes that are up and have no connection to each other."""

@@ -18,7 +18,7 @@ from accordant_runtime.cluster.clients import Load
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
-from accordant_runtime.contract import NodeId
+from accordant_runtime.contract import Module, NodeId, clock_drift, pausing, stopping
 
 FAULTS: Final = (
     *("kill", "kill all", "pause", "partition", "clog", "disk", "clock", "weather"),
@@ -27,9 +27,18 @@ FAULTS: Final = (
 """The last four are what operators do, or should have done."""
 _ALL: Final = frozenset({"kill all", "restart all", "restore"})
 """What is for all nodes at once."""
+_RESTARTING: Final = _ALL | {"kill", "disk", "clock", "new disk"}
 HANDS: Final = 2
 _DAY: Final = 86_400.0
 _DIE_SECONDS: Final = 10.0
+
+
+def possible_faults(module: Module) -> tuple[str, ...]:
+    """Return the faults that stay within what a spec assumes.
+
+    A node's clock falls back on the wall clock across a reboot, and traces are aligned by it.
+    """
+    return tuple(fault for fault in FAULTS if fault != "clock" or clock_drift(module) is None)
 
 
 class Nemesis:
@@ -58,6 +67,8 @@ class Nemesis:
         self._load = load
         self._held: set[NodeId] = set()
         self._parted = False
+        final = stopping(cluster.module) - pausing(cluster.module)
+        self._spared = {node for node in cluster.members if cluster.role(node) in final}
         self._ending = asyncio.Event()
 
     async def run(self) -> None:
@@ -94,8 +105,9 @@ class Nemesis:
         """Return the nodes that a fault is for, now held; None if others have hold of them."""
         members = self._cluster.members
         if fault in ("partition", "clog"):
-            return None if fault == "partition" and self._parted else []
-        free = [node for node in members if node not in self._held]
+            return None if len(members) < 2 or (fault == "partition" and self._parted) else []
+        spared = self._spared if fault in _RESTARTING else ()  # they could not restart
+        free = [node for node in members if node not in self._held and node not in spared]
         if fault in _ALL:
             nodes = list(members) if len(free) == len(members) else []
         else:

@@ -37,9 +37,12 @@ from accordant_runtime.host.config import (
     constants_by_node,
     dump_config,
     read_config,
+    shared_data,
+    shared_values,
 )
 from accordant_runtime.host.creation import create_data, is_created
 from accordant_runtime.membership import ClusterError, make_cluster, nodes, parameters
+from accordant_runtime.shared import encode_shared
 from accordant_runtime.storage.count import read_count
 from accordant_runtime.storage.directory import (
     DirectoryInUse,
@@ -122,6 +125,7 @@ def configure(
     *,
     tls: bool,
     constants: Mapping[str, Mapping[str, object]],
+    shared: Mapping[str, object] | None = None,
 ) -> ClusterConfig:
     """Write `cluster.toml`, and the certificates that are missing; return the config.
 
@@ -169,7 +173,12 @@ def configure(
         }
         files = _certificates(layout, members) if tls else None
         config = ClusterConfig(
-            module.PROTOCOL, configs, fixed, files, require_init=old is None or old.require_init
+            module.PROTOCOL,
+            configs,
+            fixed,
+            files,
+            require_init=old is None or old.require_init,
+            shared=_shared(module, asked, layout, old, shared or {}),
         )
         for id in members:
             config.constants(module, id)  # a mistake is told here, not in the log of a node
@@ -182,6 +191,43 @@ def configure(
     except OSError as error:
         raise ClusterFailure(unusable(layout.directory, error)) from None
     return config
+
+
+def cluster_with(
+    module: Module, asked: int | Mapping[str, int], shared: Mapping[str, object]
+) -> Any:
+    """Return the module's `Cluster` with these shared constants, and defaults for the others.
+
+    Raises `ClusterError` and `ConfigError`.
+    """
+    cluster = make_cluster(module, sizes(module, asked))
+    if not shared:
+        return cluster
+    data = shared_data(module, shared)
+    values = shared_values(module, nodes(module, cluster), data, complete=False)
+    values |= {name: None for name in shared if name not in data}
+    return make_cluster(module, sizes(module, asked), values)
+
+
+def _shared(
+    module: Module,
+    asked: int | Mapping[str, int],
+    layout: Layout,
+    old: ClusterConfig | None,
+    given: Mapping[str, object],
+) -> Mapping[str, Any]:
+    """Return the table of shared constants; an existing cluster keeps its own."""
+    new = encode_shared(module, cluster_with(module, asked, given))
+    if old is None:
+        return {name: value for name, value in new.items() if value is not None}
+    kept = encode_shared(module, old.cluster(module)) if given else {}
+    for name in given:
+        if new[name] != kept[name]:
+            raise ClusterFailure(
+                f"{layout.directory} has a cluster in which the shared constant `{name}` is "
+                f"{'none' if kept[name] is None else repr(kept[name]):.80}; use another directory"
+            )
+    return old.shared
 
 
 def _check_generated(layout: Layout, old: ClusterConfig) -> None:

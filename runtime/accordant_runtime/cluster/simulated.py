@@ -23,7 +23,7 @@ from typing import Any, Final, Protocol
 
 from accordant_runtime.cluster.driver import NodeDown, Told, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, Violated, groups_of, unknown_node
-from accordant_runtime.cluster.plan import sizes
+from accordant_runtime.cluster.plan import cluster_with
 from accordant_runtime.cluster.variables import variables
 from accordant_runtime.codec import Codec
 from accordant_runtime.constants import require_assumptions
@@ -45,7 +45,7 @@ from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import ConfigError, constants_by_node, decode_constants
 from accordant_runtime.host.requests import Requests
 from accordant_runtime.load import LoadError, load
-from accordant_runtime.membership import ClusterError, make_cluster
+from accordant_runtime.membership import ClusterError
 from accordant_runtime.membership import nodes as members_of
 from accordant_runtime.node import Node
 from accordant_runtime.schedule import encode_step
@@ -101,7 +101,7 @@ class SimulatedCluster:
     ) -> None:
         try:
             self.module = load(module)
-            self._cluster = make_cluster(self.module, sizes(self.module, nodes), shared)
+            self._cluster = cluster_with(self.module, nodes, shared or {})
             self._roles = roles = members_of(self.module, self._cluster)
             given = constants_by_node(self.module, roles, constants or {})
             self._constants = {

@@ -3,6 +3,9 @@
 A run ends with four verdicts. Every acknowledged write of a key that is written once is there. The
 history of what clients saw is linearizable. The steps that the nodes have recorded are steps of
 the model. No node has died but of what was done to it.
+
+Any other spec is tortured with random requests (`torture_randomly`). The first two verdicts then
+give way to another: when the faults have ended, its fifo and reliable messages are delivered.
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
+from random import Random
 from typing import Final, Literal, TypeAlias
 
 from accordant_runtime.checking import Model, Monitor
@@ -24,17 +28,29 @@ from accordant_runtime.checking.trace import (
 )
 from accordant_runtime.cluster.clients import Load, LoadOptions
 from accordant_runtime.cluster.cluster import Cluster, Happening
-from accordant_runtime.cluster.nemesis import FAULTS, Nemesis
+from accordant_runtime.cluster.driver import NodeDown
+from accordant_runtime.cluster.errors import ClusterFailure
+from accordant_runtime.cluster.nemesis import FAULTS, Nemesis, possible_faults
+from accordant_runtime.cluster.plan import cluster_with
+from accordant_runtime.cluster.random_load import RandomLoad
+from accordant_runtime.constants import draw_constants
 from accordant_runtime.contract import Module
 from accordant_runtime.history.check import Bounds, Illegal, Linearizable, Verdict, check
 from accordant_runtime.history.model import KeyValue
 from accordant_runtime.history.operation import Operation, write
 from accordant_runtime.history.picture import draw
+from accordant_runtime.host.config import ConfigError, constants_by_node, decode_constants
 from accordant_runtime.kv.service import LOG_VARIABLE
+from accordant_runtime.load import LoadError
+from accordant_runtime.load import load as load_module
+from accordant_runtime.membership import ClusterError, nodes
 from accordant_runtime.simulation.observer import Observer
+from accordant_runtime.simulation.workload import RandomApplication
 
 APPLICATION: Final = "accordant_runtime.kv.service:application"
 Outcome: TypeAlias = Literal["right", "wrong", "unknown"]
+_PROPERTIES_EVERY: Final = 100
+"""Steps between evaluations of the properties of a spec that may not be proved."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,12 +61,13 @@ class TortureOptions:
     nodes write their steps down. `application` and `store` are what each node runs, and on what;
     others than the right ones are for tests. `bounds` is what deciding the history may cost.
     `log_bytes` is how far the log grows before it is shortened: so little that it happens all the
-    time, and nodes that were away are sent states instead of entries.
+    time, and nodes that were away are sent states instead of entries. `constants` and `shared`
+    are as for `Cluster`.
     """
 
     seconds: float = 60.0
     seed: int = 0
-    nodes: int = 3
+    nodes: int | Mapping[str, int] = 3
     interval: float = 1.0
     length: float = 1.0
     faults: tuple[str, ...] = FAULTS
@@ -61,6 +78,8 @@ class TortureOptions:
     store: str | None = None
     log_bytes: int = 10_000
     bounds: Bounds = field(default_factory=Bounds)
+    constants: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
+    shared: Mapping[str, object] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -69,7 +88,8 @@ class Result:
 
     `seconds` is how long the load lasted, which is less than planned if the run was ended early.
     `trace` is None if there was no model to check it against, `stuck` what kept the cluster from
-    answering in the end, `deaths` the accounts of nodes that died by themselves.
+    answering in the end, `deaths` the accounts of nodes that died by themselves. A run with
+    `random` requests has no writes and no history. `nodes` is the size of the cluster.
     """
 
     seconds: float = 0.0
@@ -85,6 +105,8 @@ class Result:
     deaths: tuple[str, ...] = ()
     history_file: Path | None = None
     picture: Path | None = None
+    random: bool = False
+    nodes: int = 0
 
     @property
     def outcome(self) -> Outcome:
@@ -97,6 +119,9 @@ class Result:
             or isinstance(self.trace, Deviates)
         ):
             return "wrong"
+        if self.random:
+            validated = isinstance(self.trace, Conforms) and self.trace.steps > 0
+            return "right" if validated else "unknown"
         known = self.acknowledged > 0 and isinstance(self.history, Linearizable)
         known = known and isinstance(self.trace, Conforms | None)
         return "right" if known else "unknown"
@@ -131,20 +156,126 @@ async def torture(
         log_level="info",
         notice=notice,
         apart=True,  # replicas must agree whatever order their hashes give to things
+        constants=options.constants,
+        shared=options.shared,
     )
-    result = Result()
     await cluster.start()
+    result = Result(nodes=len(cluster.members))
     try:
         addresses = {node: cluster.clients(node) for node in cluster.members}
         load = Load(addresses, options.seed, options.load, cluster.config.tls)
-        nemesis = Nemesis(
-            cluster,
-            options.seed,
-            interval=options.interval,
-            length=options.length,
-            faults=options.faults,
-            load=load,
-        )
+        await _disturb(cluster, load, options, result, ending, advance)
+        try:
+            if not cluster.deaths:
+                await cluster.connected()
+            result.wrong = await load.read_all()
+        except TimeoutError:
+            result.stuck = await _stuck(cluster, load)
+    finally:
+        await cluster.stop()
+    operations = load.recorder.operations()
+    result.operations = len(operations)
+    result.unanswered = sum(operation.pending for operation in operations)
+    result.acknowledged = len(load.acknowledged)
+    result.errors = dict(sorted(load.errors.items()))
+    result.deaths = tuple(cluster.deaths)
+    result.history_file = directory / "history.jsonl"
+    write(result.history_file, operations)
+    return result, operations
+
+
+async def torture_randomly(
+    module: Path,
+    directory: Path,
+    options: TortureOptions,
+    *,
+    ending: asyncio.Event | None = None,
+    notice: Callable[[Happening], None] = lambda _: None,
+    advance: Callable[[float], None] = lambda _: None,
+) -> Result:
+    """Run a cluster of any module under random requests and faults; otherwise as `torture`.
+
+    Constants that are not given are drawn. Unless `options` names another application than the
+    key-value store, there is none, and questions get random answers.
+    """
+    app = None if options.application == APPLICATION else options.application
+    try:
+        constants, answers = _draw(load_module(module), options)
+    except (LoadError, ClusterError, ConfigError) as error:
+        raise ClusterFailure(str(error)) from None
+    cluster = Cluster(
+        module,
+        options.nodes,
+        data=directory,
+        app=app,
+        tls=options.tls,
+        trace=options.trace,
+        tell=False,
+        answers=answers if app is None else None,
+        constants=constants,
+        shared=options.shared,
+        store=options.store,
+        notice=notice,
+        apart=True,
+    )
+    await cluster.start()
+    result = Result(random=True, nodes=len(cluster.members))
+    try:
+        rate, clients = options.load.rate, options.load.clients
+        requests = RandomLoad(cluster, options.seed, rate, clients, answers=app is None)
+        await _disturb(cluster, requests, options, result, ending or asyncio.Event(), advance)
+        try:
+            await cluster.connected()
+            await cluster.delivered()
+        except TimeoutError as error:
+            result.stuck = str(error)
+        except (ClusterFailure, NodeDown):
+            if not cluster.deaths:
+                raise
+    finally:
+        await cluster.stop()
+    result.operations, result.unanswered = requests.requests, requests.unanswered
+    result.deaths = tuple(cluster.deaths)
+    return result
+
+
+def _draw(
+    module: Module, options: TortureOptions
+) -> tuple[dict[str, dict[str, object]], dict[str, object]]:
+    """Return the constants of all nodes, and the first answers."""
+    cluster, random = cluster_with(module, options.nodes, options.shared), Random(options.seed)
+    roles = nodes(module, cluster)
+    given = {
+        id: decode_constants(module, roles, id, data, complete=False)
+        for id, data in constants_by_node(module, roles, options.constants).items()
+    }
+    answer = RandomApplication(module, cluster).answer
+    answers = {name: answer(next(iter(roles)), name, None, random) for name in module.QUESTIONS}
+    return draw_constants(module, cluster, given, random), answers
+
+
+async def _disturb(
+    cluster: Cluster,
+    load: Load | RandomLoad,
+    options: TortureOptions,
+    result: Result,
+    ending: asyncio.Event,
+    advance: Callable[[float], None],
+) -> None:
+    """Run the load under faults, and undo these in the end."""
+    possible = possible_faults(cluster.module)
+    faults = [fault for fault in options.faults if fault in possible]
+    if not faults:
+        raise ClusterFailure("none of the faults applies: `clock` does not if the spec has clocks")
+    nemesis = Nemesis(
+        cluster,
+        options.seed,
+        interval=options.interval,
+        length=options.length,
+        faults=faults,
+        load=load if isinstance(load, Load) else None,
+    )
+    try:
         async with asyncio.TaskGroup() as group:
             group.create_task(load.run())
             harm = group.create_task(nemesis.run())
@@ -152,26 +283,9 @@ async def torture(
             nemesis.stop()
             await harm
             load.stop()
-        try:
-            if not cluster.deaths:
-                await cluster.connected()
-            result.wrong = await load.read_all()
-        except TimeoutError:
-            result.stuck = await _stuck(cluster, load)
-    except ExceptionGroup as group_:
-        raise group_.exceptions[0] from None
-    finally:
-        await cluster.stop()
-    operations = load.recorder.operations()
-    result.operations = len(operations)
-    result.unanswered = sum(operation.pending for operation in operations)
-    result.acknowledged = len(load.acknowledged)
+    except ExceptionGroup as errors:
+        raise errors.exceptions[0] from None
     result.faults = dict(sorted(nemesis.counts.items()))
-    result.errors = dict(sorted(load.errors.items()))
-    result.deaths = tuple(cluster.deaths)
-    result.history_file = directory / "history.jsonl"
-    write(result.history_file, operations)
-    return result, operations
 
 
 async def _pass(
@@ -220,5 +334,6 @@ def judge_trace(
     `TraceError` and `CheckingError` if there is something that is no trace.
     """
     recording = read_recording(module, trace_files(directory / "traces"))
-    options = TraceOptions(properties=0, goes_on=goes_on, watched=watched)
+    properties = _PROPERTIES_EVERY if result.random else 0
+    options = TraceOptions(properties=properties, goes_on=goes_on, watched=watched)
     result.trace = check_trace(module, model, recording, options)

@@ -20,11 +20,13 @@ def of_torture(path: str, result: Result, compiled: Compiled | None) -> Iterator
     `path`: of the module that was run. `compiled`: the spec that its steps were held to, if any.
     """
     yield _answers(path, result)
-    yield _writes(path, result)
+    if not result.random:
+        yield _writes(path, result)
     yield _deaths(path, result)
-    yield _history(path, result)
+    if not result.random:
+        yield _history(path, result)
     if compiled is not None and result.trace is not None:
-        yield from trace_outcomes(path, compiled, result.trace, properties=False)
+        yield from trace_outcomes(path, compiled, result.trace, properties=result.random)
 
 
 def _answers(path: str, result: Result) -> Outcome:

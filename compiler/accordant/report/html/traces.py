@@ -148,7 +148,7 @@ def torture_part(
         pictures = (drawn,)
     log = directory / "happenings.log"
     return Part(
-        title="A key-value cluster under torture",
+        title=f"A {'' if result.random else 'key-value '}cluster under torture",
         tone=_TONES.get(result.outcome, "open"),
         verdict=result.outcome,
         summary=f"{plural(data['nodes'], 'node')}, {data['seconds']:g} s of load and faults, "
@@ -156,7 +156,7 @@ def torture_part(
         figures={
             "operations": f"{data['operations']:,}",
             "without an answer": f"{data['unanswered']:,}",
-            "acknowledged writes": f"{data['acknowledged']:,}",
+            **({} if result.random else {"acknowledged writes": f"{data['acknowledged']:,}"}),
         },
         remarks=(f"Faults: {faults or 'none'}.",),
         claims=tuple(_judged(result, data)),
@@ -168,9 +168,8 @@ def torture_part(
     )
 
 
-def _judged(result: Result, data: Data) -> Iterator[Claim]:
-    """Yield the verdicts that together are that on the run."""
-    group = "Verdicts"
+def _judged_store(group: str, data: Data) -> Iterator[Claim]:
+    """Yield the verdicts on the key-value store."""
     lost = tuple(f"{key}: found {there}" for key, there in data["lost"].items())
     name = "No acknowledged write is lost"
     if data["stuck"] is not None:
@@ -185,6 +184,17 @@ def _judged(result: Result, data: Data) -> Iterator[Claim]:
         tone = "bad"
     word = {"good": "yes", "bad": "no"}.get(tone, "unknown")
     yield Claim(group, "The history is linearizable", tone, word, (history,))
+
+
+def _judged(result: Result, data: Data) -> Iterator[Claim]:
+    """Yield the verdicts that together are that on the run."""
+    group, name = "Verdicts", "The cluster recovers from the faults"
+    if not result.random:
+        yield from _judged_store(group, data)
+    elif data["stuck"] is None:
+        yield Claim(group, name, "good", "yes", ())
+    else:
+        yield Claim(group, name, "bad", "stuck", (data["stuck"],))
     if data["trace"] is not None:
         verdict = data["trace"].partition(":")[0]
         tone = _TONES.get(verdict, "open")

@@ -1,0 +1,78 @@
+"""A load for any spec: random requests, and random answers to its questions."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from random import Random
+from typing import Final
+
+from accordant_runtime.cluster.cluster import Cluster
+from accordant_runtime.cluster.driver import NodeDown
+from accordant_runtime.contract import Message, NodeId
+from accordant_runtime.simulation.workload import RandomApplication, RandomWorkload
+
+_ANSWER_SECONDS: Final = 0.25
+"""How often one node's answers are drawn again."""
+
+
+class RandomLoad:
+    """At most `rate` requests per second to a running cluster, `clients` at a time for each node.
+
+    `requests` counts those that were made, and `unanswered` those whose node went down or stalled.
+    With `answers`, the nodes' answers keep changing.
+    """
+
+    def __init__(
+        self, cluster: Cluster, seed: int, rate: float, clients: int, *, answers: bool
+    ) -> None:
+        members = cluster.config.cluster(cluster.module)
+        self._cluster = cluster
+        self._random = Random(f"{seed}:load")
+        self._workload = RandomWorkload(cluster.module, members, interval=1)
+        self._application = RandomApplication(cluster.module, members) if answers else None
+        self._rate = rate
+        self._clients = clients
+        self._open = dict.fromkeys(cluster.members, 0)
+        self._ending = asyncio.Event()
+        self.requests = self.unanswered = 0
+
+    async def run(self) -> None:
+        """Make requests until `stop`, and wait for their results."""
+        async with asyncio.TaskGroup() as group:
+            if self._application is not None:
+                group.create_task(self._change_answers(self._application))
+            while (arrival := self._workload.next(self._random)) is not None:
+                if await self._ends_within(arrival.delay / 1000 / self._rate):
+                    return
+                node = arrival.node
+                if self._cluster.process(node).state == "up" and self._open[node] < self._clients:
+                    self._open[node] += 1
+                    group.create_task(self._request(node, arrival.request))
+
+    def stop(self) -> None:
+        """Make no more requests."""
+        self._ending.set()
+
+    async def _ends_within(self, seconds: float) -> bool:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._ending.wait()
+        return self._ending.is_set()
+
+    async def _request(self, node: NodeId, request: Message) -> None:
+        self.requests += 1
+        try:
+            await self._cluster.request(node, request)
+        except (NodeDown, TimeoutError, ValueError):  # the last: it stopped before the step
+            self.unanswered += 1
+        finally:
+            self._open[node] -= 1
+
+    async def _change_answers(self, application: RandomApplication) -> None:
+        cluster, random = self._cluster, self._random
+        while cluster.module.QUESTIONS and not await self._ends_within(_ANSWER_SECONDS):
+            node = random.choice(cluster.members)
+            for name in cluster.module.QUESTIONS:
+                with suppress(NodeDown, TimeoutError):
+                    await cluster.answer(node, name, application.answer(node, name, None, random))
