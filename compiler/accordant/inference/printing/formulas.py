@@ -16,6 +16,7 @@ from accordant.inference.pending import Links, has_position
 from accordant.inference.printing.clocks import deadline_atoms, written_sides
 from accordant.inference.printing.pending import PendingPhrases
 from accordant.inference.printing.spec_names import declared_names
+from accordant.inference.printing.stages import stage_atoms
 from accordant.inference.printing.values import ANY as ANY
 from accordant.inference.printing.values import (
     UNWRITTEN,
@@ -119,6 +120,9 @@ class Phrases:
                 self._variable(variable, role.sort is not None)
         links = self._links = Links(model)
         self._pending = PendingPhrases(links, self.reserved, self._records, self.say, self._value)
+        self._stages = stage_atoms(model, self._whole.text)
+        self._atoms |= self._stages
+        self._sets = {s: place for s, place in self._sets.items() if s not in self._stages}
         for kind, signatures in (
             ("sent", model.messages),
             ("pending", links.signatures),
@@ -505,7 +509,9 @@ class Phrases:
         first = len(atom.arguments) - atom.symbol.unique
         content = atom.arguments[first:]
         others = {v for a in atom.arguments[:first] for v in free_variables(a)}
-        if not atom.symbol.unique or set(content) != bound or others & bound:
+        if first == len(atom.arguments) or atom.symbol in self._stages:
+            return None
+        if set(content) != bound or others & bound:
             return None
         given = {**names, **dict.fromkeys(bound, ANY)}
         text = self._atoms[atom.symbol]([self._value(a, given) for a in atom.arguments], True)
