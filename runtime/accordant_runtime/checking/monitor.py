@@ -42,6 +42,7 @@ from accordant_runtime.checking.coverage import Coverage, event_of
 from accordant_runtime.checking.differences import few, node_difference
 from accordant_runtime.checking.effects import Occurrence, StepEffects
 from accordant_runtime.checking.explain import Candidate, Difference, Failure
+from accordant_runtime.checking.objects import Objects
 from accordant_runtime.checking.violation import Violation as Violation
 from accordant_runtime.contract import Effects, Message, Module, NodeId, Role
 from accordant_runtime.membership import nodes
@@ -85,6 +86,7 @@ class Monitor:
         self.coverage = Coverage()
         self.action: Action | None = None
         self.step = 0
+        self.time: int | None = None  # of the next step, if steps are not ordered by their numbers
         self._check = check
         self._readings: Mapping[NodeId, int] = {}
         self._running = False
@@ -132,6 +134,7 @@ class Monitor:
         self.failure = None
         self.coverage = Coverage()
         self.step = 0
+        self.objects = Objects(self._machine)
         self._module = module
         self._roles = nodes(module, cluster)
         self._faults = FaultyNodes(module, cluster)
@@ -258,7 +261,13 @@ class Monitor:
         may make it fail all the same: that shows here.
         """
         self.evaluate()
+        self.check_histories()
         self._running = False
+
+    def check_histories(self) -> None:
+        """Check that the operations so far are linearizable. Raises `UndecidedHistory`."""
+        for name, detail in () if self.violations else self.objects.violations(self._state.freeze):
+            self._report("property", name, detail)
 
     def evaluate(self) -> None:
         """Evaluate all properties in the present state, whatever has changed."""
@@ -440,6 +449,9 @@ class Monitor:
     ) -> None:
         self.action = action
         self.coverage.taken[action.name] += 1
+        time = self.step if self.time is None else self.time
+        for name, detail in self.objects.record(action, arguments, self._now, time):
+            self._report("property", name, detail)
         self._abstraction.move(action, arguments, change)
         if self._check == "every":
             self._check_properties(change.keys())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from typing import Any, Final
 
 from accordant.finite.histories import Call, History, SequentialObject, Signal, signal_text
@@ -55,7 +55,7 @@ class Objects:
                 found.append((history.claim.name, f"{text} at {stray.node} {why}"))
         return found
 
-    def violations(self, state: Structure) -> Iterator[tuple[str, str]]:
+    def violations(self, state: Callable[[], Structure]) -> Iterator[tuple[str, str]]:
         """Yield the claims whose histories are not linearizable. Raises `UndecidedHistory`."""
         undecided = []
         for history in self._histories:
@@ -63,7 +63,7 @@ class Objects:
             if all(call.answer is None for call in calls):
                 continue
             operations = [_operation(number, call) for number, call in enumerate(calls)]
-            object_ = SequentialObject(self._model, claim, state, len(calls))
+            object_ = SequentialObject(self._model, claim, state(), len(calls))
             verdict = check(object_, operations, _BOUNDS)
             if isinstance(verdict, Unknown):
                 undecided.append(f"the {len(calls):,} operations on {claim.object}")

@@ -42,6 +42,7 @@ from accordant.model.system import Model
 from accordant_runtime.checking.clocks import EstimatedClocks
 from accordant_runtime.checking.explain import Nearest, nearest
 from accordant_runtime.checking.monitor import Monitor, Violation
+from accordant_runtime.checking.objects import UndecidedHistory
 from accordant_runtime.checking.recorded import Life, NodeTrace, RecordedStep, Recording
 from accordant_runtime.checking.shadow import ForeignEffects, Shadow
 from accordant_runtime.checking.slice import steps_only, without_timed_invariants
@@ -81,12 +82,14 @@ class Place:
 class Conforms:
     """Every step is one of the model's; `undone` steps were lost with their node.
 
-    The latter are not among `steps`. `lives` are the incarnations of all nodes.
+    The latter are not among `steps`. `lives` are the incarnations of all nodes. `operations`: for
+    each claim of linearizability, the length of its history, which is linearizable.
     """
 
     steps: int
     undone: int
     lives: int
+    operations: tuple[tuple[str, int], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,12 +118,12 @@ class Unfinished:
     `time`: the limit was reached. `order`: the next steps need something that the spec assumes,
     at `place` for example, and no order was found in which it is so; `assumed` are the lines of the
     spec that say it. `gap`: before the life at `place`, the node did something that is not
-    recorded.
+    recorded. `history`: too many operations overlap to decide whether they are linearizable.
     """
 
     steps: int
     total: int
-    reason: Literal["time", "order", "gap"]
+    reason: Literal["time", "order", "gap", "history"]
     place: Place | None = None
     assumed: tuple[int, ...] = ()
 
@@ -264,7 +267,10 @@ class _Checker:
             self._run()
         except _Stop as stop:
             return stop.verdict
-        return Conforms(self._steps, self._undone, self._lives)
+        except UndecidedHistory:
+            return Unfinished(self._steps, self._total, "history")
+        operations = tuple(self._monitor.objects.operations.items())
+        return Conforms(self._steps, self._undone, self._lives, operations)
 
     def _run(self) -> None:
         code = {name: running.shadow.node.code for name, running in self._nodes.items()}
@@ -273,7 +279,8 @@ class _Checker:
             self._observer.begin(self._module, self._cluster, code)
         self._judge(None)
         # In the order of time, links are no fuller than they were in the run.
-        if self._monitor.assumes or self._clocks or self._monitor.model.positions:
+        model = self._monitor.model
+        if self._monitor.assumes or self._clocks or model.positions or model.linearizabilities:
             self._run_by_time()
         while self._ready:
             self._advance(self._nodes[self._ready.popleft()])
@@ -284,7 +291,8 @@ class _Checker:
             self._check_durable(running)
         if self._options.properties != 0:
             self._monitor.evaluate()
-            self._judge(None)
+        self._monitor.check_histories()
+        self._judge(None)
 
     def _stop(
         self,
@@ -460,6 +468,8 @@ class _Checker:
         if self._steps % 256 == 0 and not self._options.goes_on(self._steps, self._total):
             raise _Stop(Unfinished(self._steps, self._total, "time"))
         shadow = running.shadow
+        # Clocks may disagree, but no step is earlier than one that it had to wait for.
+        self._monitor.time = max(self._monitor.time or 0, recorded.time)
         if self._clocks is not None:
             self._pass_time(self._clocks, running, recorded)
         if isinstance(recorded.step, Deliver):

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from accordant.diagnostics import Span
 from accordant.model.system import Model, Property
+from accordant.model.term import TRUE
 from accordant.report.ci.outcome import Moment, Outcome, Place, Result
 from accordant.report.ci.verify import moments, place_of, told
 from accordant.report.text.plurals import plural
@@ -51,6 +52,14 @@ def _claims_of(model: Model, *, invariants: bool = True) -> Iterator[Property]:
     yield from (p for p in model.properties if invariants or p.kind == "safety")
     for action in model.actions:
         yield from (Property("assertion", a.name, a.formula, a.span) for a in action.assertions)
+    yield from _objects_of(model)
+
+
+def _objects_of(model: Model) -> Iterator[Property]:
+    """Yield the claims of linearizability as safety properties, unless they are among these."""
+    known = {p.name for p in model.properties}
+    claims = (claim for claim in model.linearizabilities if claim.name not in known)
+    return (Property("safety", claim.name, TRUE, claim.span) for claim in claims)
 
 
 def _judged(
@@ -184,7 +193,7 @@ def of_trace(
         )
     judged: Result = "passed" if isinstance(verdict, Conforms) else "unknown"
     message = f"not violated in {plural(verdict.steps, 'step')}" if judged == "passed" else why
-    claims = _claims_of(model, invariants=invariants) if properties else iter(())
+    claims = _claims_of(model, invariants=invariants) if properties else _objects_of(model)
     outcomes = list(_judged(path, claims, broken, lambda claim: (judged, message)))
     if broken is None:
         steps = f"{plural(verdict.steps, 'step')}, all conform to the model"

@@ -18,6 +18,8 @@ def verdict_data(compiled: Compiled, module: Module, verdict: TraceVerdict) -> d
     data: dict[str, Any] = {"protocol": module.PROTOCOL}
     match verdict:
         case Conforms(steps=steps, undone=undone, lives=lives):
+            if verdict.operations:
+                data["operations"] = dict(verdict.operations)
             return {**data, "verdict": "conforms", "steps": steps, "undone": undone, "lives": lives}
         case Unfinished(steps=steps, total=total, reason=reason, assumed=lines):
             unknown = {"verdict": "unknown", "reason": reason, "steps": steps, "total": total}

@@ -67,13 +67,18 @@ def places_in_spec(compiled: Compiled, verdict: Deviates) -> list[tuple[Span, st
     """Return what of the spec a run does not fit, each place with a remark."""
     places = [] if verdict.nearest is None else _places(compiled, verdict.nearest)
     span = _property_span(compiled, verdict)
-    return places if span is None else [*places, (span, "false after this step")]
+    whole = any(claim.name == verdict.name for claim in compiled.model.linearizabilities)
+    remark = "violated by the recorded history" if whole else "false after this step"
+    return places if span is None else [*places, (span, remark)]
 
 
 def _property_span(compiled: Compiled, verdict: Deviates) -> Span | None:
     for property_ in compiled.model.properties:
         if verdict.kind == "property" and property_.name == verdict.name:
             return property_.span
+    for claim in compiled.model.linearizabilities:
+        if verdict.kind == "property" and claim.name == verdict.name:
+            return claim.span
     for action in compiled.model.actions:
         for assertion in action.assertions:
             if verdict.kind == "assertion" and assertion.name == verdict.name:

@@ -33,6 +33,8 @@ def why_unfinished(verdict: Unfinished) -> str:
     match verdict:
         case Unfinished(reason="time"):
             return "out of time"
+        case Unfinished(reason="history"):
+            return "too many operations overlap to decide whether they are linearizable"
         case Unfinished(reason="gap", place=Place(node=node, path=path, line=line)):
             return f"an incarnation of {node} was not recorded, before the one at {path}:{line}"
         case _:
@@ -48,6 +50,8 @@ def verdict_lines(
         case Conforms(steps=steps, undone=undone, lives=lives):
             yield (f"{name}: {plural(steps, 'step')}, all conform to the model ({seconds:.1f} s)")
             yield (f"  {plural(lives, 'node incarnation')}")
+            for claim, count in verdict.operations:
+                yield (f"  {claim}: its history of {plural(count, 'operation')} is linearizable")
             if undone:
                 yield (f"  {plural(undone, 'step')} omitted: not yet durable when the node crashed")
         case Unfinished(steps=steps, total=total, reason="time"):
