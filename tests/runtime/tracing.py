@@ -6,11 +6,11 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.contract import Module, NodeId, clock_drift
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.membership import nodes
 from accordant_runtime.simulation.record import Record, Taken
-from accordant_runtime.step import Crash, Forge, Restart
+from accordant_runtime.step import Crash, Forge, Restart, Tick
 
 
 def write_traces(
@@ -25,6 +25,9 @@ def write_traces(
     roles = nodes(module, cluster)
     paths = {node: directory / f"{node}.trace" for node in roles}
     traces = {node: Trace(path, module) for node, path in paths.items()}
+    readings, time = dict.fromkeys(roles, 0), 0
+    for node, trace in traces.items() if clock_drift(module) else ():
+        trace._times = lambda node=node: {"time": 10**18 + 1000 * time, "clock": readings[node]}
     commits = dict.fromkeys(roles, 0)
     lives = dict.fromkeys(roles, 1)
     open_ = dict.fromkeys(roles, 0)
@@ -46,8 +49,10 @@ def write_traces(
     for record in records:
         if not isinstance(record, Taken) or isinstance(record.step, Forge):
             continue
-        step = record.step
-        if isinstance(step, Crash):
+        step, time = record.step, record.time
+        if isinstance(step, Tick):
+            readings.update(step.clocks)
+        elif isinstance(step, Crash):
             commit(step.node)
             down.add(step.node)
         elif isinstance(step, Restart):

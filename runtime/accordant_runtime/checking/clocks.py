@@ -22,23 +22,6 @@ def clock_values(
     return found
 
 
-def drift_error(
-    layout: ClockLayout, before: Mapping[NodeId, int], after: Mapping[NodeId, int]
-) -> str | None:
-    """Return why no passage of time leads from some readings to others; None if one does."""
-    gains = {node: reading - before[node] for node, reading in after.items()}
-    slowest, fastest = min(gains, key=gains.__getitem__), max(gains, key=gains.__getitem__)
-    if gains[slowest] < 0:
-        return f"the clock of {slowest} went back by {-gains[slowest]:,} ns"
-    slow, fast = layout.rates
-    if (gains[fastest] - 1) * slow > (gains[slowest] + 1) * fast:  # readings are rounded
-        return (
-            f"the clock of {fastest} gained {gains[fastest]:,} ns while that of {slowest} gained "
-            f"{gains[slowest]:,} ns, which is more drift than the spec allows"
-        )
-    return None
-
-
 class EstimatedClocks:
     """The clocks of all nodes at the steps of a recording, which has only the stepping node's.
 

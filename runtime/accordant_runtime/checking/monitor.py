@@ -37,7 +37,7 @@ from accordant_runtime.checking.abstraction import (
 from accordant_runtime.checking.actions import event_shapes, picked, trigger_name
 from accordant_runtime.checking.assumed import assumed
 from accordant_runtime.checking.changes import UNCHANGED, Changes, Tracker
-from accordant_runtime.checking.clocks import clock_values, drift_error
+from accordant_runtime.checking.clocks import clock_values
 from accordant_runtime.checking.coverage import Coverage, event_of
 from accordant_runtime.checking.differences import few, node_difference
 from accordant_runtime.checking.effects import Occurrence, StepEffects
@@ -47,6 +47,7 @@ from accordant_runtime.checking.violation import Violation as Violation
 from accordant_runtime.contract import Effects, Message, Module, NodeId, Role
 from accordant_runtime.membership import nodes
 from accordant_runtime.simulation.byzantine import FaultyNodes
+from accordant_runtime.simulation.clocks import drift_obstacle
 from accordant_runtime.step import (
     Crash,
     Deliver,
@@ -180,7 +181,9 @@ class Monitor:
         if self._running and self.model.clocks is not None:
             self.step += 1
             self.action = None
-            error = self._readings and drift_error(self.model.clocks, self._readings, readings)
+            error = self._readings and drift_obstacle(
+                self.model.clocks.drift, self._readings, readings
+            )
             if error:
                 self._report("mismatch", "clocks", error)
             else:

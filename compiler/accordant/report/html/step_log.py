@@ -14,7 +14,7 @@ from typing import Any, Final, assert_never
 
 from accordant_runtime.checking import Monitor
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import Effects, Message, Module, NodeId, Role
+from accordant_runtime.contract import Effects, Link, Message, Module, NodeId, Role, links
 from accordant_runtime.integers import show
 from accordant_runtime.membership import by_role, nodes
 from accordant_runtime.simulation.observer import Observer
@@ -52,6 +52,7 @@ class Diary(Observer):
         """Learn the nodes as they are before the first step."""
         self._module = module
         self._codec = Codec(module)
+        self._links = links(module)
         self._members = by_role(module, cluster)
         self._roles = nodes(module, cluster)
         self._code = dict(code)
@@ -112,7 +113,8 @@ class Diary(Observer):
                 kind, event, name = "message", self._text(message), self._codec.name(message)
                 sent = self._sent.get((sender, node, message))
                 duplicate = (sender, node, message) in self._delivered
-                self._delivered.add((sender, node, message))
+                if not self._links.get(type(message), Link()).once:
+                    self._delivered.add((sender, node, message))
             case Request(request=message):
                 kind, event, name = "request", self._text(message), self._codec.name(message)
             case Timeout(timer=message):
@@ -132,6 +134,8 @@ class Diary(Observer):
             case _:
                 assert_never(step)
         choices = [f"{name} = {shown(value)}" for name, value in getattr(step, "answers", ())]
+        if (now := getattr(step, "now", None)) is not None:
+            choices.append(f"now = {now}")
         if effects is None:
             choices.append("ignored: no handler accepts it in this state")
         return Step(
@@ -204,6 +208,10 @@ class Watched(Observer):
     def before(self, step: Taken, code: Role) -> None:
         """Show the diary which step comes next."""
         self._diary.before(step, code)
+
+    def clocks(self, readings: Mapping[NodeId, int]) -> bool:
+        """Show the monitor the clocks; return whether it has seen enough."""
+        return self._monitor is not None and self._monitor.clocks(readings)
 
     def after(self, step: Taken, code: Role, effects: Effects | None) -> bool:
         """Show both what a step did; return whether the monitor has seen enough."""
