@@ -169,6 +169,7 @@ class Variable(Placed, frozen=True):
     initial: Expression | None
     doc: str | None
     span: Span
+    arity: int = 0  # of a constant function
 
 
 class ProtocolParameter(Placed, frozen=True):

@@ -347,6 +347,7 @@ class _ProtocolCheck:
             initial,
             declaration.doc,
             declaration.span,
+            len(declaration.parameters),
         )
 
     def _constants(self) -> None:

@@ -30,6 +30,7 @@ from accordant.emit.effects import durability, given_up
 from accordant.emit.scopes import build_names
 
 IGNORED: Final[dict[type, tuple[str, ...]]] = {
+    checked.Variable: ("arity",),  # only how a constant is written
     checked.Protocol: (
         *("source", "docs", "integers", "imports"),
         *("facts", "ghosts", "properties", "scenarios", "assumptions"),  # for the proof only

@@ -1,5 +1,7 @@
 """Facts about quorums that nobody wrote: that two meet, that one is everybody, that one is correct.
 
+Quorums of a set may meet where the sets are equal, or differ in one node.
+
 Most proofs about quorums lean on one of these, and which of them are true follows from the
 thresholds. So all are claimed, and those stay that the arithmetic proves for any number of nodes.
 """
@@ -17,6 +19,8 @@ from accordant.cache import Cache
 from accordant.inference.declaration import Declaration
 from accordant.inference.printing.names import snake
 from accordant.inference.printing.spec_names import declared_names
+from accordant.model.forms import Names
+from accordant.model.membership import Contains, at_least
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Fact, Model, QuorumLayout
 from accordant.model.term import (
@@ -26,8 +30,10 @@ from accordant.model.term import (
     Term,
     Var,
     conjunction,
+    equivalence,
     exists,
     forall,
+    implication,
     negation,
     subterms,
 )
@@ -74,7 +80,7 @@ def _about(formula: Term | None) -> _About:
 
 
 def _claims(model: Model, taken: Collection[str]) -> Iterator[QuorumFact]:
-    quorums = [quorum for quorum in model.quorums if quorum.met is None]
+    quorums = [quorum for quorum in model.quorums if quorum.met is None and quorum.base is None]
     for quorum in quorums:
         several, node = Var("q", quorum.sort), Var("n", quorum.of)
         inside = Apply(quorum.member, (node, several))
@@ -85,6 +91,48 @@ def _claims(model: Model, taken: Collection[str]) -> Iterator[QuorumFact]:
     for first, second in combinations_with_replacement(quorums, 2):
         if first.of == second.of:
             yield _meeting(model, first, second, taken)
+    relative = [quorum for quorum in model.quorums if quorum.base is not None]
+    for first, second in combinations_with_replacement(relative, 2):
+        if first.of == second.of:
+            yield from _meeting_in_sets(model, first, second, taken)
+    for quorum in relative:
+        assert quorum.base is not None
+        row = (Var("n", quorum.of), Var("q", quorum.sort))
+        whole = forall(row[::-1], implication(Apply(quorum.base, row), Apply(quorum.member, row)))
+        text = f"forall {{s}}: set {quorum.of}, {{q}}: {quorum.name} of {{s}}, {{n}}: {quorum.of}: "
+        name = f"{snake(quorum.name)}_is_the_whole_set"
+        yield _fact(name, whole, text + "{n} in {s} implies {n} in {q}", taken)
+
+
+def _meeting_in_sets(
+    model: Model, first: QuorumLayout, second: QuorumLayout, taken: Collection[str]
+) -> Iterator[QuorumFact]:
+    """Claim that two quorums of the same set meet, and those of sets that differ in one node."""
+    node, p, q = Var("n", first.of), Var("p", first.sort), Var("q", second.sort)
+    common = [Apply(first.member, (node, p)), Apply(second.member, (node, q))]
+    correct = [negation(Apply(b.faulty, (node,))) for b in model.byzantine if b.role == first.of]
+    meet = exists((node,), conjunction((*common, *correct)))
+    said = f"exists {{n}}: {first.of}: {{n}} in {{p}} and {{n}} in {{q}}"
+    said += " and {n} is correct" * bool(correct)
+
+    def bases(member: Var) -> tuple[Term, Term]:
+        assert first.base is not None
+        assert second.base is not None
+        return Apply(first.base, (member, p)), Apply(second.base, (member, q))
+
+    def only(side: int) -> tuple[Sort, Contains]:
+        return first.of, lambda m: conjunction((bases(m)[side], negation(bases(m)[1 - side])))
+
+    name, member = f"{snake(first.name)}_meets_{snake(second.name)}", Var("m", first.of)
+    binders = f"set {first.of}, {{p}}: {first.name} of {{s}}, {{q}}: {second.name} of"
+    same = forall((member,), equivalence(*reversed(bases(member))))
+    text = f"forall {{s}}: {binders} {{s}}:\n        {said}"
+    yield _fact(f"{name}_of_one_set", forall((p, q), implication(same, meet)), text, taken)
+    near = negation(at_least(2, (only(0), only(1)), Names()))
+    text = f"forall {{s}}, {{t}}: {binders} {{t}}:\n        "
+    text += f"size({{s}} - {{t}}) + size({{t}} - {{s}}) <= 1 implies ({said})"
+    if "size" not in taken:
+        yield _fact(f"{name}_one_apart", forall((p, q), implication(near, meet)), text, taken)
 
 
 def _meeting(
@@ -124,8 +172,8 @@ def _unused(name: str, taken: Collection[str]) -> str:
 
 def _fact(name: str, formula: Term, text: str, taken: Collection[str]) -> QuorumFact:
     name = _unused(name, taken)
-    text = text.format_map({variable: _unused(variable, taken) for variable in "npq"})
+    text = text.format_map({variable: _unused(variable, taken) for variable in "npqst"})
     line = f"fact {name}: {text}"
-    if len(line) > 100:
+    if len(line) > 100 or "\n" in line:
         line = f"fact {name}:\n    {text}"
     return QuorumFact(Fact(name, formula), Declaration(name, f"{line}\n"))

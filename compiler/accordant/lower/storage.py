@@ -395,7 +395,7 @@ def _variable_layout(
     mutable = variable.kind != "const"
     prefixed = f"{role or ('ghost' if mutable else 'const')}.{name}"
     stored = store(prefixed, variable.type, prefix, mutable, name, role, shapes)
-    return VariableLayout(variable.name, variable.kind, stored, variable.span)
+    return VariableLayout(variable.name, variable.kind, stored, variable.span, variable.arity)
 
 
 def _role_layout(role: checked.Role, shapes: Shapes) -> RoleLayout:

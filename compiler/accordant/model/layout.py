@@ -151,6 +151,7 @@ class VariableLayout(Placed, frozen=True):
     kind: Literal["durable", "volatile", "const", "ghost", "control"]
     stored: Stored
     span: Span | None = None
+    arity: int = 0  # of a shared constant that is called as a function
 
 
 class RoleLayout(Struct, frozen=True):

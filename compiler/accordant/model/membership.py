@@ -22,6 +22,7 @@ from accordant.model.term import (
     Term,
     Var,
     conjunction,
+    conjuncts,
     disjunction,
     equal,
     equivalence,
@@ -69,6 +70,10 @@ def at_least(count: int, sets: Sequence[tuple[Sort, Contains]], names: Names) ->
     if count <= 0 or not sets:
         return TRUE if count <= 0 else FALSE
     (sort, contains), rest = sets[0], sets[1:]
+    if rest and rest[0][0] == sort and _are_disjoint(contains, rest[0][1], Var("any node", sort)):
+        other = rest[0][1]  # one set takes fewer variables than two, and the solver fewer witnesses
+        union = sort, lambda node: disjunction((contains(node), other(node)))
+        return at_least(count, (union, *rest[1:]), names)
     cases = []
     for own in range(count, -1 if rest else count - 1, -1):
         nodes = [names.fresh("m", sort) for _ in range(own)]
@@ -76,3 +81,13 @@ def at_least(count: int, sets: Sequence[tuple[Sort, Contains]], names: Names) ->
         here = exists(nodes, conjunction((*map(contains, nodes), *distinct)))
         cases.append(conjunction((here, at_least(count - own, rest, names))))
     return disjunction(cases)
+
+
+def _are_disjoint(first: Contains, second: Contains, node: Var) -> bool:
+    """Whether a condition of one set denies conditions of the other, as in `s - t` and `t - s`."""
+    one, other = set(conjuncts(first(node))), set(conjuncts(second(node)))
+    return any(
+        theirs.issuperset(conjuncts(negation(part)))
+        for own, theirs in ((one, other), (other, one))
+        for part in own
+    )

@@ -80,13 +80,16 @@ class Axiom(Placed, frozen=True):
     """A formula over rigid symbols that every structure satisfies, and where it comes from.
 
     `origin` is `order`, `single`, `option` (a constant option has one content at most),
+    `quorum` (a quorum of a set lies in that set),
     `assumption` (what a spec assumes of constants), `parameter` (of a parameter that is used as an
     integer), `clock` or `fact`. A fact is an axiom only once it is proved.
     """
 
     name: str
     formula: Term
-    origin: Literal["order", "single", "option", "assumption", "parameter", "fact", "clock"]
+    origin: Literal[
+        "order", "single", "option", "quorum", "assumption", "parameter", "fact", "clock"
+    ]
     span: Span | None = None
 
 

@@ -85,6 +85,11 @@ class QuorumLayout(Placed, frozen=True):
     base: Symbol | None = None
 
     @property
+    def relations(self) -> tuple[Symbol, ...]:
+        """The relations between elements and quorums."""
+        return (self.member,) if self.base is None else (self.member, self.base)
+
+    @property
     def name(self) -> str:
         """The name of the declaration."""
         return self.sort.name if self.base is None else self.base.declared

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from accordant.inference.atoms.atom import EXISTS, Word
-from accordant.inference.atoms.quorums import some_quorum
+from accordant.inference.atoms.quorums import of_all_nodes, some_quorum
 from accordant.model.sorts import RoleSort
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Model
@@ -35,7 +35,7 @@ def of_reports(model: Model, words: Sequence[Word]) -> Iterator[Word]:
     """Yield that a node has reported less than a value, and what a quorum has or can."""
     for message, place, variable in dict.fromkeys(_reported(model)):
         less = model.orders.get(variable.result)
-        quorums = [q for q in model.quorums if q.met is None and q.of == variable.arguments[0]]
+        quorums = [q for q in of_all_nodes(model) if q.of == variable.arguments[0]]
         answers = [w for w in words if message in symbols_of(w.term) and _is_bare(model, w)]
         if less is None or not quorums or not answers:
             continue

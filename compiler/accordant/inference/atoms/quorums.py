@@ -31,12 +31,9 @@ _OTHERS = 3
 def of_quorums(model: Model, words: Sequence[Word]) -> Iterator[Word]:
     """Yield that there is a quorum of nodes whose members have something in common."""
     lasting = growing(model)
-    words = [w for w in words if w.kind in ("atom", "above") and _hides_little(model, w)]
-    for quorum in model.quorums:
-        if quorum.met is not None:
-            continue
+    for quorum in of_all_nodes(model):
         member = Var("m", quorum.of)
-        about = [(t, rest, w) for w in words for t, rest in _of_member(w, member)]
+        about = about_members(model, words, member)
         for term, rest, word in about:
             if len(rest) <= _OTHERS:
                 yield from _of_all_members(quorum, member, term, rest, word)
@@ -55,6 +52,31 @@ def of_quorums(model: Model, words: Sequence[Word]) -> Iterator[Word]:
                 elif len(rest) < _OTHERS:  # each has this, or something later
                     both = some_quorum(quorum, member, disjunction((passed, term)))
                     yield Word(rest, both, word.cost + 8, denied=EXISTS)
+
+
+def of_all_nodes(model: Model) -> list[QuorumLayout]:
+    """Return the quorums of all nodes of a role, without those that are only used with `of`."""
+    relative = {quorum.name for quorum in model.quorums if quorum.base is not None}
+    used = frozenset[Symbol]().union(*map(symbols_of, mentioned(model) if relative else ()))
+    plain = (quorum for quorum in model.quorums if quorum.met is None and quorum.base is None)
+    return [quorum for quorum in plain if quorum.name not in relative or quorum.member in used]
+
+
+def mentioned(model: Model) -> Iterator[Term]:
+    """Yield the formulas and values of the properties and actions."""
+    yield from (property_.formula for property_ in model.properties)
+    for action in model.actions:
+        yield from (action.guard, *(content.formula for content in action.contents))
+        yield from (update.value for update in action.updates)
+        yield from (assertion.formula for assertion in action.assertions)
+
+
+def about_members(
+    model: Model, words: Sequence[Word], member: Var
+) -> list[tuple[Term, tuple[Var, ...], Word]]:
+    """Return what words say of a member of a quorum, with their other variables and the word."""
+    words = [w for w in words if w.kind in ("atom", "above") and _hides_little(model, w)]
+    return [(term, rest, word) for word in words for term, rest in _of_member(word, member)]
 
 
 def _hides_little(model: Model, word: Word) -> bool:

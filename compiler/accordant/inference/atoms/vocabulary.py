@@ -36,6 +36,7 @@ from accordant.inference.atoms.histories import of_records, projected, selection
 from accordant.inference.atoms.pending import of_pending
 from accordant.inference.atoms.quorum_reports import of_reports
 from accordant.inference.atoms.quorums import of_quorums
+from accordant.inference.atoms.set_quorums import of_set_quorums
 from accordant.inference.atoms.variants import of_variants
 from accordant.inference.keys import keys
 from accordant.inference.pending import has_position
@@ -122,6 +123,7 @@ def vocabulary(model: Model) -> tuple[Word, ...]:
         *_of_entries(model),
         *_of_the_spec(model),
         *of_quorums(model, simple),
+        *of_set_quorums(model, simple),
         *of_reports(model, simple),
     ):
         if has_position(model, word.formals) or not liars(model, word.term) <= {*word.formals}:

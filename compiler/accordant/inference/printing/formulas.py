@@ -13,7 +13,9 @@ from typing import TypeAlias, assert_never
 
 from accordant.finite.ranges import collection_sorts
 from accordant.inference.pending import Links, has_position
+from accordant.inference.printing.channels import has_other_receivers, meant
 from accordant.inference.printing.clocks import deadline_atoms, written_sides
+from accordant.inference.printing.membership import Binders, call
 from accordant.inference.printing.pending import PendingPhrases
 from accordant.inference.printing.spec_names import declared_names
 from accordant.inference.printing.stages import stage_atoms
@@ -193,7 +195,12 @@ class Phrases:
         def place(row: Sequence[str]) -> str:
             return f"{row[0]}.{variable.name}" if owned else variable.name
 
-        self._stored(variable.stored, place, int(owned))
+        stored = variable.stored
+        if variable.arity and isinstance(stored, StoredMap):
+            called = call(variable.name, variable.arity, stored.key, self._whole.text)
+            self._stored(stored.value, called, len(leaves(stored.key)))
+        else:
+            self._stored(stored, place, int(owned))
 
     def _stored(self, stored: Stored, place: Callable[[Sequence[str]], str], columns: int) -> None:
         """Say what the symbols of a variable mean; `place` reads the first `columns`."""
@@ -497,7 +504,10 @@ class Phrases:
             if some is not None:
                 return some, COMPARISON
         inner = self._binding(term.variables, names)
-        listed = self.declared(term.variables, inner)
+        binders = Binders(
+            self.model, self.reserved, self._sets, self.declared, self.say, self._value
+        )
+        listed, body = binders.of(term, inner)
         kind = term.kind if yes else ("exists" if term.kind == "forall" else "forall")
         text, _ = self._formula(body, inner, yes)
         return f"{kind} {listed}: {text}", QUANTIFIER
@@ -536,7 +546,7 @@ class Phrases:
         if any(len(texts) > 1 and not texts <= vague for texts in said):
             return None
         row = [texts.pop() if len(texts) == 1 else ANY for texts in said]
-        if len(rows) < len(cases) or {*rows} != {*_meant(signature, history, row)}:
+        if len(rows) < len(cases) or {*rows} != {*meant(signature, history, row)}:
             return None
         if any(text != ANY and re.search(rf"\b{ANY}\b", text) for text in row):
             return None
@@ -601,7 +611,7 @@ class Phrases:
             shown.update(v for a in atom.arguments[:fields] for v in free_variables(a))
             shown &= bound
         addressee = None if history.receiver is None else atom.arguments[1]
-        if history.broadcast_to is not None and _has_other_receivers(signature, history):
+        if history.broadcast_to is not None and has_other_receivers(signature, history):
             # Only the type of a receiver says which broadcast is meant; every role has a node.
             addressee = Var("any receiver", history.broadcast_to)
             bound |= {addressee}
@@ -646,28 +656,6 @@ class Phrases:
             if isinstance(field.shape, Leaf) and not field.optional:
                 found |= {a for a in payload if isinstance(a, Var)}
         return frozenset(found) & free_variables(term)
-
-
-def _has_other_receivers(signature: SignatureLayout, history: History) -> bool:
-    """Whether the same role also sends the message to a role other than that of a broadcast."""
-    return any(
-        other.sender == history.sender and other.broadcast_to != history.broadcast_to
-        for other in signature.histories
-    )
-
-
-def _meant(signature: SignatureLayout, like: History, row: Sequence[str]) -> Iterator[History]:
-    """Yield the relations that a record may be in: `like` one, wherever the `row` is not `ANY`."""
-    options = (
-        text for field, text in zip(signature.fields, row[2:], strict=False) if field.optional
-    )
-    said = [place for place, text in enumerate((*row[:2], *options)) if text != ANY]
-
-    def form(history: History) -> list[object]:
-        whole = (history.sender, history.receiver or history.broadcast_to, *history.present)
-        return [whole[place] for place in said]
-
-    return (history for history in signature.histories if form(history) == form(like))
 
 
 def summed(term: Sum) -> tuple[Term, Term]:

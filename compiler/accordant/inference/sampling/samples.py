@@ -132,7 +132,7 @@ def beginning(model: Model, scope: Scope, seed: int, native: bool = True) -> Sta
     Raises `NoBeginning`.
     """
     chance = random.Random(seed)
-    free = [quorum.member for quorum in of_nodes(model) if scope.free_quorums]
+    free = [s for quorum in of_nodes(model) if scope.free_quorums for s in quorum.relations]
     count = _BEGINNINGS if free or _open(model) else 1
     rigid = _rigid(model, Scope(scope.sizes, scope.parameters), count, chance)
     first = [

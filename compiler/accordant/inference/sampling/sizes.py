@@ -55,7 +55,7 @@ ON_LINKS = 9
 least values that they can, since a protocol may need a new one for every delivery."""
 
 _QUORUMS = 3
-"""Quorums of each kind where only the facts are known of them."""
+"""Quorums of each kind where only the facts are known of them; one more of sets."""
 
 
 def first(model: Model) -> Scope | None:
@@ -65,7 +65,7 @@ def first(model: Model) -> Scope | None:
 
 def as_proofs_see(model: Model, scope: Scope) -> Scope:
     """Return an instance in which of quorums only the facts are known, and counters have gaps."""
-    quorums = ((quorum.sort.name, _QUORUMS) for quorum in model.quorums)
+    quorums = ((quorum.sort.name, _QUORUMS + (quorum.base is not None)) for quorum in model.quorums)
     return Scope((*scope.sizes, *quorums), scope.parameters, free_quorums=True)
 
 

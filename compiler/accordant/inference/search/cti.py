@@ -57,7 +57,7 @@ class Break:
         cells: dict[tuple[Symbol, Places], Column] = {}
         fixed = {*model.singles.values(), *(d.blank for d in model.sorts)}
         fixed.update(symbol for d in model.sorts_of(OrderedSort) for symbol in (d.less, d.zero))
-        fixed.update(quorum.member for quorum in model.quorums)
+        fixed.update(symbol for quorum in model.quorums for symbol in quorum.relations)
         for symbol in model.symbols:
             columns = [carriers[sort] for sort in symbol.arguments]
             places = product(*(range(len(column)) for column in columns))

@@ -57,7 +57,7 @@ class Steps:
         self._cases: dict[Literal, list[tuple[Row, Literal]]] = {}
         self._witnesses: dict[tuple[Sort, int], list[Literal]] = {}
         self._asked: list[Literal] = []
-        members = {quorum.member for quorum in model.quorums}
+        members = {symbol for quorum in model.quorums for symbol in quorum.relations}
         self._rows = [
             literal
             for symbol in model.symbols
