@@ -70,6 +70,12 @@ CASES = (
         {"Proposer": 2, "Acceptor": 3, "Learner": 2},
         "told_for_good",
     ),
+    Case(
+        "linearizable_register_dirty_read",
+        "linearizable_register",
+        {"Backup": 2, "Client": 3},
+        "atomic",
+    ),
     Case("two_phase_commit_majority", "two_phase_commit", {"Participant": 3}),
     Case("three_phase_commit_partition", "three_phase_commit", {"Participant": 2}, long=True),
     # Safe, but it blocks: no run shows that, since it is about what can happen no more.

@@ -34,7 +34,7 @@ def result_on(model: Model, name: str, proofs: Path, seconds: float = 600.0) -> 
 
 
 def blocked(model: Model, case: Case) -> Reachable:
-    """Verify what is to stay possible or to come about; return the execution that refutes it."""
+    """Verify a liveness or linearizability property; return the execution that refutes it."""
     report = verify(model, VerifyOptions(only=(case.breaks,)))
     assert report.status == "refuted"
     (execution,) = report.executions
@@ -71,7 +71,7 @@ def test_it_is_refuted_by_an_execution_of_the_code(case: Case, proofs: Path) -> 
     if case.long:
         search = Search(model, SearchOptions(seconds=600))
         refuted_on_the_code(case, search.find_violation(case.breaks))
-    elif case.unsafe:
+    elif case.unsafe and not model.linearizabilities:
         refuted_on_the_code(case, result_on(model, case.breaks, proofs).execution)
     else:
         refuted_on_the_code(case, blocked(model, case))
@@ -103,5 +103,5 @@ def refuted_on_the_code(case: Case, execution: object) -> None:
     # The solver's last state and the code's hold equally many facts of each kind; the names of
     # ordered values differ.
     for symbol, rows in trace.states[-1].relations.items():
-        if symbol.mutable:
+        if symbol.mutable and symbol in model.symbols:
             assert len(rows) == len(monitor.structure.relations[symbol]), symbol.name

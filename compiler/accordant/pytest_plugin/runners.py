@@ -130,6 +130,8 @@ def _check_traces(path: Path, model: Model, directory: Path) -> None:
                 f"{HEADLINES[kind]}: {name}: {detail:.300}{where}\n"
                 f"run `accordant check-trace {directory} --spec {spec}` for details"
             )
+        case Unfinished(reason="history"):
+            _fail(why_unfinished(verdict))
         case Unfinished(steps=steps, total=total):
             why = why_unfinished(verdict)
             text = f"only {steps} of {total} steps were checked against the model: {why}"

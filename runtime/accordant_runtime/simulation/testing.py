@@ -322,8 +322,11 @@ class ProtocolMachine(RuleBasedStateMachine):
             step, effects = self.answer(step, data)
         self.steps.append(step)
         code = self.player.nodes[step.node].code
-        if self.monitor is not None and self.monitor.after(step, code, effects):
-            self.fail(self.monitor)
+        if self.monitor is not None:
+            self.monitor.after(step, code, effects)
+            self.monitor.check_histories()
+            if self.monitor.violations:
+                self.fail(self.monitor)
         return True
 
     def fail(self, monitor: Monitor) -> None:

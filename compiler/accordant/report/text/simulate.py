@@ -37,6 +37,8 @@ def campaign_lines(
         "off": "nothing (--check off)",
     }
     yield (f"  checked   {checked[check]}")
+    for claim in () if model is None or check == "off" else model.linearizabilities:
+        yield f"            {claim.name}: the history of each run checked against {claim.object}"
     yield (f"  repeated  {plural(result.repeated, 'seed')} run twice and compared")
     outputs = ", ".join(f"{name} {count:,}" for name, count in sorted(result.outputs.items()))
     yield (f"  outputs   {outputs or 'none'} (in {plural(result.reached, 'seed')})")
