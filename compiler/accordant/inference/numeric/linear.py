@@ -57,6 +57,15 @@ def comparison(form: Mapping[Term, int], constant: int, *, exact: bool) -> Term:
     return equal(left, right) if exact else at_most(left, right)
 
 
+def written(form: Mapping[Term, int]) -> Term:
+    """Return a linear form as a term, with the constant last."""
+    found: Term = ZERO
+    for term, factor in sorted(form.items(), key=lambda part: (part[0] == ONE, part[1] < 0)):
+        multiple = arithmetic("*", term, Number(abs(factor)))
+        found = arithmetic("-" if factor < 0 else "+", found, multiple)
+    return found
+
+
 def merged(form: Mapping[Term, int]) -> dict[Term, int]:
     """Return a form with one sum for all that add up a variable over the same keys.
 

@@ -100,7 +100,8 @@ class NumericSearch:
         houdini, model = self.houdini, self._model
         self._log(f"looking at states with {self._scope.describe(model)}, and more")
         walks = Walks(model, self._scope, self._templates.literals, self._seed)
-        states = walks.states(_WALKS, self._deadline.within(self._deadline.remaining / 8))
+        count = _WALKS if model.clocks is None else 2 * _WALKS  # leases expire in most of them
+        states = walks.states(count, self._deadline.within(self._deadline.remaining / 8))
         self._broken = walks.broken
         houdini.false = {
             c for c in houdini.wanted if not isinstance(c, Lemma) and c.name in self._broken

@@ -22,11 +22,12 @@ from accordant.finite.evaluate import carrier
 from accordant.finite.structure import Row, Structure, Value
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
 from accordant.inference.numeric.frames import Samples, row_rank
-from accordant.inference.numeric.linear import comparison, difference
+from accordant.inference.numeric.linear import coefficients, comparison, difference, written
 from accordant.inference.numeric.templates import Template
 from accordant.inference.numeric.windows import Use, Window, has_clock, windows, within
 from accordant.model.forms import instantiate, replace
 from accordant.model.sorts import OpaqueSort
+from accordant.model.system import TimedOut
 from accordant.model.term import (
     INT,
     ONE,
@@ -141,38 +142,53 @@ class TimedMiner:
         return at_most(remaining(window.node, window.end, fast), remaining(node, end, slow))
 
     def _of_quorums(self, window: Window, level: int) -> Iterator[Candidate]:
-        """Yield that what holds of the sender of a grant holds of all members of some quorum."""
-        model, frame = self.templates.model, self._frame(window)
-        for member, grant, sender in dict.fromkeys(window.quorums):
-            senders = (a for a in model.actions if any(s.symbol in a.changed for s in grant.source))
-            if not isinstance(sender, Var) or not any(s.symbol.is_history for s in grant.source):
+        """Yield lemmas about a window that opens when a quorum has granted it."""
+        frame, parts = self._frame(window), [*dict.fromkeys(window.quorums)]
+        given = (*frame.given, *window.options, frame.inside)
+        for member, grant, sender in parts:
+            if not isinstance(sender, Var) or not grant.is_message:
                 continue
-            read = {s for action in senders for s in symbols_of(action.guard) | action.changed}
-            node, quorum = Var("member", sender.sort), Var("quorum", member.arguments[1])
-            moved = {
-                self.scaled(grant.end): self.scaled(window.end),
-                grant.node: window.node,
-                sender: node,
-            }
-            facts: list[Term] = []
-            lemma: Term | None = None
-            for clause in self._frame(grant).clauses(2):
-                parts = [replace(p, moved) for literal in clause.literals for p in literal.parts]
-                if not all(self._is_about(part, node, window, read) for part in parts):
-                    continue
-                if clause.always and not has_clock(parts[-1]):
-                    continue
-                free = frozenset[Var]().union(*map(free_variables, parts))
-                if free & {*grant.variables} - {*window.variables}:
-                    continue
-                own = sorted(free - {node, *window.variables}, key=repr)
-                fact = forall(own, disjunction(map(negation, parts)))
-                body = implication(Apply(member, (node, quorum)), conjunction((*facts, fact)))
-                stronger = exists((quorum,), forall((node,), body))
-                if frame.implies(stronger):
-                    facts, lemma = [*facts, fact], stronger
-            if lemma is not None:
-                yield Candidate((*frame.given, *window.options, frame.inside), lemma, level)
+            for lemma in (self._granted, self._promised):
+                conclusion = lemma(window, member, grant, sender)
+                if conclusion is not None and frame.implies(conclusion):
+                    yield Candidate(given, conclusion, level)
+            for _, votes, voter in parts:
+                if not votes.is_message:
+                    counted = self._frame(votes)
+                    sent = _sent(grant, sender, votes, voter)
+                    if counted.implies(sent):
+                        yield Candidate(
+                            (*counted.given, *votes.options, counted.inside), sent, level
+                        )
+
+    def _granted(self, window: Window, member: Symbol, grant: Window, sender: Var) -> Term:
+        """Return that each member of some quorum has sent a grant that covers the window."""
+        return _of_all(member, _sent(grant, sender, window, Var("member", sender.sort)))
+
+    def _promised(self, window: Window, member: Symbol, grant: Window, sender: Var) -> Term | None:
+        """Return that each member of some quorum is in the state of one who has sent a grant."""
+        node, read = Var("member", sender.sort), self._deciding(grant)
+        moved = {self.scaled(grant.end): self.scaled(window.end), grant.node: window.node}
+        facts: list[Term] = []
+        for clause in self._frame(grant).clauses(2):
+            stated = (part for one in (*clause.options, *clause.literals) for part in one.parts)
+            parts = [replace(p, moved | {sender: node}) for p in stated if p not in grant.options]
+            if not all(self._is_about(part, node, window, read) for part in parts):
+                continue
+            free = frozenset[Var]().union(*map(free_variables, parts)) - {*window.variables}
+            if free.isdisjoint(grant.variables) and (has_clock(parts[-1]) or not clause.always):
+                fact = forall(sorted(free - {node}, key=repr), disjunction(map(negation, parts)))
+                if self._frame(window).implies(_of_all(member, conjunction((*facts, fact)))):
+                    facts.append(fact)
+        return _of_all(member, conjunction(facts)) if facts else None
+
+    def _deciding(self, grant: Window) -> set[Symbol]:
+        """Return the state that decides whether a grant is sent, with the timers that change it."""
+        actions, sent = self.templates.model.actions, {atom.symbol for atom in grant.source}
+        guards = (term for a in actions if a.changed & sent for term in a.unfolded(a.guard))
+        read = {s for term in guards for s in symbols_of(term) if s.kind in ("variable", "phase")}
+        timeouts = (a for a in actions if isinstance(a.trigger, TimedOut) and a.changed & read)
+        return read.union(s for a in timeouts for s in symbols_of(a.guard) if s.kind == "deadline")
 
     def _is_about(self, part: Term, node: Var, window: Window, read: set[Symbol]) -> bool:
         """Whether a formula is about the state on which `node` decides to grant a window."""
@@ -182,9 +198,7 @@ class TimedMiner:
             if isinstance(atom, Apply) and atom.symbol.mutable and atom.symbol.kind != "clock"
         )
         return node in free_variables(part) and all(
-            atom.arguments[:1] == (node,)
-            and (atom.symbol in read or atom.symbol.kind == "deadline")
-            for atom in atoms
+            atom.arguments[:1] == (node,) and atom.symbol in read for atom in atoms
         )
 
 
@@ -280,6 +294,7 @@ class _Frame:
     def _conditions(self) -> Iterator[Term]:
         templates = self._miner.templates
         found = [c for c in self._instances(templates.conditions) if not isinstance(c, And | Truth)]
+        found += self._instances(_without_integers(templates.conditions))
         stored = (t for t in (*templates.values, *templates.quantities) if t.origin == "stored")
         values = [t for t in self._instances(stored) if isinstance(t, Apply) and t.symbol.mutable]
         values = [value for value in values if value.sort not in templates.model.enums]
@@ -301,7 +316,7 @@ class _Frame:
     def _outlasted(self) -> Iterator[tuple[Term, ...]]:
         """Yield, for each stored window of another node, that it may end before this one."""
         for other in self._miner.windows:
-            if not any(atom.symbol.is_history for atom in other.source):
+            if not other.is_message:
                 for node, end, *source in self._placed(other, other.source):
                     if node != self._window.node and free_variables(node) <= {*self._variables}:
                         yield *source, negation(self._miner.ends_first(self._window, node, end))
@@ -356,6 +371,11 @@ class _Frame:
             conclusion = comparison(form, bound - constant, exact=False)
             tighter = (Candidate(self.given, conclusion, level, tighter),)
             yield tighter[0]
+        for length in dict.fromkeys(map(_length, self._miner.windows)):
+            bounded = at_most(window.end, arithmetic("+", now, length))
+            holds = self._samples.function(bounded, self._variables)
+            if symbols_of(length) and all(holds(state, *row) for state, row in self._rows):
+                yield Candidate(self.given, bounded, level)
 
     def clauses(self, most: int) -> Iterator[_Clause]:
         """Yield the minimal clauses with up to `most` literals besides options, shortest first."""
@@ -419,6 +439,43 @@ class _Frame:
             weak = (*self.given, *options, self.inside, *premises)
             if weak != strong.given:
                 yield Candidate(weak, strong.conclusion, level, (strong,))
+
+
+def _of_all(member: Symbol, condition: Term) -> Term:
+    """Return that a condition on the variable `member` holds of all members of some quorum."""
+    node, quorum = Var("member", member.arguments[0]), Var("quorum", member.arguments[1])
+    return exists((quorum,), forall((node,), implication(Apply(member, (node, quorum)), condition)))
+
+
+def _sent(grant: Window, sender: Var, window: Window, by: Term) -> Term:
+    """Return that `by` has sent the window's node a grant that ends no earlier than the window."""
+    fields = {v: Var(f"field {v.name}", v.sort) for v in grant.variables}
+    names: dict[Term, Term] = {**fields, grant.node: window.node, sender: by}
+    body = (
+        *(replace(atom, names) for atom in grant.source),
+        at_most(window.end, replace(grant.end, names)),
+    )
+    return exists(fields.values(), conjunction(body))
+
+
+def _length(window: Window) -> Term:
+    """Return the part of a window's end that consists of parameters and literals."""
+    return written(
+        {
+            term: factor
+            for term, factor in coefficients(window.end).items()
+            if not (free_variables(term) or any(s.mutable for s in symbols_of(term)))
+        }
+    )
+
+
+def _without_integers(conditions: Iterable[Template]) -> Iterator[Template]:
+    """Yield what an option of a tuple says besides its integers, such as who holds a lease."""
+    for template in conditions:
+        integers = [v for v in template.formals if v.sort == INT]
+        if integers and isinstance(template.term, Apply) and template.term.symbol.unique > 1:
+            others = tuple(v for v in template.formals if v.sort != INT)
+            yield Template(others, exists(integers, template.term), template.origin)
 
 
 def _without_one(some: tuple[_Literal, ...]) -> Iterator[tuple[_Literal, ...]]:

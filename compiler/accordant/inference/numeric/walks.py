@@ -40,6 +40,9 @@ _DRAWS = 6
 _PLACES = (2, 8, 64, 1 << 62)
 """A list or map that is an input is among the first so many of its range."""
 
+_RARER: Mapping[type, int] = {Crashed: 8, Ticked: 3}
+"""How much less often than others some steps are taken."""
+
 _LONGEST = 200
 """A walk ends when a list is longer; a step may double it."""
 
@@ -118,8 +121,7 @@ class Walks:
         """Yield the state after each step that changes it. Each walk favours other actions."""
         chance, actions = self._chance, self._model.actions
         weights = [
-            (0.1 + chance.random()) ** 2 / (8 if isinstance(action.trigger, Crashed) else 1)
-            for action in actions
+            (0.1 + chance.random()) ** 2 / _RARER.get(type(action.trigger), 1) for action in actions
         ]
         taken: set[tuple[Value, ...]] = set()
         left = chance.choice(_STEPS) if actions else 0

@@ -8,14 +8,14 @@ back through assignments by weakest preconditions. This is a heuristic; see `tim
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import IntEnum
 from itertools import islice, product
 from typing import Final, TypeAlias
 
 from accordant.inference.atoms.atom import occurrences
-from accordant.inference.numeric.linear import coefficients, difference
+from accordant.inference.numeric.linear import coefficients, difference, written
 from accordant.inference.numeric.templates import Templates
 from accordant.model.clocks import rounded
 from accordant.model.forms import (
@@ -34,7 +34,6 @@ from accordant.model.term import (
     INT,
     ONE,
     TRUE,
-    ZERO,
     And,
     Apply,
     AtMost,
@@ -55,6 +54,7 @@ from accordant.model.term import (
     conjuncts,
     free_variables,
     negation,
+    subterms,
     symbols_of,
 )
 
@@ -90,6 +90,11 @@ class Window:
     options: tuple[Term, ...]
     use: Use
     quorums: list[tuple[Symbol, Window, Term]] = field(default_factory=list)
+
+    @property
+    def is_message(self) -> bool:
+        """Whether it is that of a message, request or output, and not stored by a node."""
+        return any(atom.symbol.is_history for atom in self.source)
 
     @property
     def is_asked(self) -> bool:
@@ -189,17 +194,23 @@ class _Finder:
             messages = [a for a in literals if isinstance(a, Apply) and a.symbol.is_history]
             for equation, general in _fields_equal_to_state(literals):
                 # The window of a message that matches now was that of any such message before.
-                heads = [replace(head, general) for head in mark.arguments]
-                if heads != [*mark.arguments]:
+                node, end = (replace(head, general) for head in mark.arguments)
+                if not free_variables(end).isdisjoint(general.values()):
                     others = tuple(one for one in literals if one != equation)
-                    self._add(heads, others, window.use, messages[:1])
-            self._add(mark.arguments, literals, window.use, messages[:1])
-            for member, node, condition in _quorum_conditions(literals):
-                for each in self._cases(condition, True):
-                    source = [atom for atom in each if isinstance(atom, Apply)] or messages[:1]
-                    heads = [*mark.arguments, node]
-                    if found := self._add(heads, (*each, *literals), window.use, source):
-                        window.quorums.append((member, *found))
+                    self._precedes(window, (node, end), others, messages[:1], counted=False)
+            self._precedes(window, mark.arguments, literals, messages[:1], counted=True)
+
+    def _precedes(
+        self, window: Window, heads: _Case, case: _Case, message: Sequence[Term], counted: bool
+    ) -> None:
+        """Add the window of a step's message, and with `counted` those of a quorum's earlier ones."""
+        self._add(heads, case, window.use, message)
+        for member, node, condition in _quorum_conditions(case):
+            for each in self._cases(condition, True):
+                votes = [atom for atom in each if isinstance(atom, Apply)]
+                if counted or not votes:
+                    found = self._add((*heads, node), (*each, *case), window.use, votes or message)
+                    window.quorums += [(member, *found)] if found else []
 
     def _add(
         self, heads: Sequence[Term], case: _Case, use: Use, required: Sequence[Term] = ()
@@ -212,7 +223,7 @@ class _Finder:
         if terms is None:
             return None
         (node, end, *_), literals = terms[: len(heads)], terms[len(heads) :]
-        end = _written(coefficients(end))
+        end = written(coefficients(end))
         source = self._source(node, end, literals[: len(required)], literals)
         if source is None or has_clock(end) or isinstance(end, Number):
             return None
@@ -222,6 +233,7 @@ class _Finder:
             instantiate(literal, names)
             for literal in literals
             if literal not in source
+            and not any(isinstance(part, AtMost) for part in subterms(literal))
             and not has_clock(literal)
             and free_variables(literal) <= {*variables}
             and symbols_of(literal)
@@ -331,18 +343,8 @@ def _compared(literal: Term) -> tuple[Term, Term, bool] | None:
     if factor > 0:  # factor * now <= -form, that is, factor * now < 1 - form
         form = {term: -c for term, c in form.items()}
     form[ONE] = form.get(ONE, 0) + (factor > 0) + abs(factor) - 1
-    end = arithmetic("//", _written(form), Number(abs(factor)))
+    end = arithmetic("//", written(form), Number(abs(factor)))
     return clock.arguments[0], end, (factor > 0) == (atom is literal)
-
-
-def _written(form: Mapping[Term, int]) -> Term:
-    """Return a linear form as a term, with the constant last."""
-    parts = sorted(form.items(), key=lambda part: (part[0] == ONE, part[1] < 0))
-    found: Term = ZERO
-    for term, factor in parts:
-        multiple = arithmetic("*", term, Number(abs(factor)))
-        found = arithmetic("-" if factor < 0 else "+", found, multiple)
-    return found
 
 
 def within(reading: Term, end: Term) -> Term:
