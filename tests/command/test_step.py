@@ -110,3 +110,13 @@ role Usher single:
     model = compile_source(Source("seats.accord", text)).model
     path = by_hand.Path(model, by_hand.small_scope(model, {}))
     assert len([offer for offer in path.offers if path.changes(offer)]) == 2
+
+
+def test_ticks_are_offered_with_their_readings(step: object, work: Path) -> None:
+    assert callable(step)
+    lease = ROOT / "tests" / "clocks" / "specs" / "lease.accord"
+    (work / "lease.accord").write_text(lease.read_text())
+    result = step("acquire", "ask", "9900.9901", "save late", spec="lease.accord", size="Client=1")
+    assert (result.code, result.err) == (0, "")
+    assert "9900.9901 ms pass, until s1.now = 10000.000001, c1.now = 9801.980199" in result.out
+    assert (work / "lease.accord").read_text().endswith("    ...\n    expect true\n")

@@ -16,8 +16,10 @@ from accordant.command.console import color
 from accordant.diagnostics import Code, Source, SpecError
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file, compile_source
+from accordant.model.system import Ticked
 from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scope
 from accordant.modelcheck.scenarios.search import decide
+from accordant.report.text.clocks import readings
 from accordant.report.text.executions import describe_step, trace_diagram, trace_text
 from accordant.report.text.plurals import plural
 from accordant.report.text.scenario import scenario_text
@@ -119,7 +121,11 @@ class _Session:
     # --- steps ------------------------------------------------------------------------------
 
     def _text(self, offer: Offer) -> str:
-        return str(describe_step(self.painter, offer.step))
+        text = str(describe_step(self.painter, offer.step))
+        if not isinstance(offer.step.action.trigger, Ticked):
+            return text
+        clocks = readings(self.path.model, offer.after, self.painter.naming)
+        return f"{text}, until {', '.join(f'{place} = {value}' for place, value in clocks)}"
 
     def _list(self, offers: list[Offer], *, all_: bool = False) -> None:
         """List steps by their numbers among all that are offered."""

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from accordant.finite.naming import Naming
 from accordant.finite.structure import Structure
 from accordant.model.system import Model, Ticked
+from accordant.report.text.clocks import readings
 from accordant.report.text.executions import StepText, describe_step
 from accordant.report.text.states import Painter, added, changes
 from accordant.verdict import Trace
@@ -82,17 +83,14 @@ def _ending(model: Model, trace: Trace, painter: Painter, known: set[str]) -> It
         return
     before, after = (painter.picture(state) for state in trace.states[-2:])
     states = {f"{name}.state" for name in painter.naming.names.values()}
+    clocks = dict(readings(model, trace.states[-1], painter.naming))
     for change in changes(before, after):
         text = f"{change.place} = {change.after}"
         if change.place in states:
             text = f"{change.place.removesuffix('.state')} is {change.after}"
         elif change.after in ("true", "false"):
             text = f"{'' if change.after == 'true' else 'not '}{change.place}"
-        if (
-            change.place.endswith(".phase")
-            or change.place in painter.clocks
-            or _TOO_LONG.search(text)
-        ):
+        if change.place.endswith(".phase") or change.place in clocks or _TOO_LONG.search(text):
             continue
         if _speaks_of(model, painter, text, known):
             yield text
