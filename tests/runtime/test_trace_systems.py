@@ -113,11 +113,13 @@ def test_the_model_itself_refuses_a_gap_on_a_fifo_link():
 
 def test_a_timer_that_fires_early_deviates(tmp_path):
     def early(lines, first, _):
-        before = [line["step"] for line in lines[:first] if "step" in line]
-        lines[first]["step"]["now"] = before[-1]["now"]
+        arms = [i for i in range(first) if '"arm"' in json.dumps(lines[i].get("effects"))]
+        timeout = lines.pop(first)
+        timeout["step"]["now"] = lines[arms[0]]["step"]["now"]
+        lines.insert(arms[0] + 1, timeout)
 
-    edit(traced(tmp_path, TIMERS, steps=600), lambda s: "renew" in s.get("timer", ()), early)
-    verdict = checked(tmp_path, TIMERS)
+    edit(traced(tmp_path, SYSTEMS, steps=600), lambda s: "retry" in s.get("timer", ()), early)
+    verdict = checked(tmp_path, SYSTEMS)
     assert isinstance(verdict, Deviates)
     assert "fired early" in verdict.detail
 
