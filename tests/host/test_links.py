@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 from accordant_runtime.cluster.weather import WeatheredHost
-from accordant_runtime.host import incoming
+from accordant_runtime.host import incoming, links
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.links import OVERDRAFT
 from accordant_runtime.large import LARGE
@@ -171,13 +171,28 @@ async def test_a_question_does_not_commit_the_message_that_asks_it(nodes: Nodes)
 async def test_an_ignored_message_is_consumed_for_good(nodes: Nodes) -> None:
     await nodes.start("n1", "n2")
     await put(nodes["n1"], "n2", [-1])
-    await eventually(lambda: nodes["n2"].statistics.ignored["Item"])
+    await eventually(lambda: nodes["n1"].link_counts()["n2"] == (1, 1))
+    assert nodes["n2"].statistics.ignored["Item"] == 1
     await nodes.kill("n1", "n2")
     await nodes.start("n2")
     await nodes["n2"].request(M.Open())
     await nodes.start("n1")
     await put(nodes["n1"], "n2", [-2])
     await has(nodes, "n2", [-2])
+
+
+@on_nodes()
+async def test_steps_with_no_visible_effect_share_the_next_commit(
+    nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(links, "_ACK_SECONDS", 3600)
+    await nodes.start("n1", "n2")
+    commits = nodes["n2"].statistics.commits.count
+    await put(nodes["n1"], "n2", [-1])
+    await eventually(lambda: nodes["n2"].statistics.ignored["Item"])
+    assert nodes["n2"].statistics.commits.count == commits
+    await nodes["n2"].stop()
+    await eventually(lambda: nodes["n1"].link_counts()["n2"] == (1, 1))
 
 
 @on_nodes(1, batch_limit=3)

@@ -50,7 +50,7 @@ COUNTS: Final = "link"
 """This word and a peer are the key of the note with its acknowledged and consumed counts."""
 
 _ACK_SECONDS: Final = 0.02
-"""How long an acknowledgement waits for a run to travel with."""
+"""How long an acknowledgement waits for a run to travel with, and a mere count for a commit."""
 
 _GARBAGE: Final = 1024 * 1024
 """So many acknowledged bytes are deleted by a commit of their own."""
@@ -78,6 +78,11 @@ class Channel:
         self.level: int | None = None  # the peer's; None until it has sent its status
         self.announced: tuple[int, int] | None = None  # this node's status, as last sent
         self.frames: Iterator[list[bytes | memoryview]] | None = None  # the rest of a run
+
+    @property
+    def pressed(self) -> bool:
+        """Whether the peer needs its acknowledgements at once."""
+        return bool(self.level) or self.unacknowledged > WINDOW // 4
 
 
 class Links:
@@ -131,6 +136,9 @@ class Links:
         self._delayed: dict[object, deque[Event]] = {}  # by link, or by kind of event
         self._queue: deque[Event] | None = None  # where the last event went, if it was delayed
         self._alarm: asyncio.TimerHandle | None = None
+        self._postponed: asyncio.TimerHandle | None = None
+        self._due = False  # the next commit may not be postponed
+        self._finishing = False
         self._logged = [float("-inf")] * 2
         self._closed = False
         self.level = OPEN
@@ -215,7 +223,7 @@ class Links:
 
     def send(self, receiver: NodeId, message: Message) -> None:
         """Add a message to an outbox."""
-        self.dirty = True
+        self.dirty = self._due = True
         channel = self.channels.get(receiver)
         if channel is None:
             self._loopback.put(message)
@@ -270,6 +278,25 @@ class Links:
 
     # --- commits -------------------------------------------------------------------------------
 
+    def postpones(self) -> bool:
+        """Whether a batch that has only consumed messages may stay open and join the next one.
+
+        Only the senders' outboxes wait for its commit, which then follows shortly in any case.
+        """
+        if self._due or self._finishing or self.level or not self.dirty:
+            return False
+        if any(channel.pressed for channel in self.channels.values()):
+            return False
+        if self._postponed is None:
+            self._postponed = self._peers.loop.call_later(_ACK_SECONDS, self._commit_now)
+        return True
+
+    def _commit_now(self) -> None:
+        self._postponed = None
+        if self.dirty and not self._closed:
+            self._due = True
+            self._wake()
+
     def write(self, note: Note, *, committing: bool) -> None:
         """Add the links' changes to a batch; small deletions only if it is `committing` anyway."""
         self._loopback.write(note)
@@ -284,7 +311,8 @@ class Links:
         """Transmit and acknowledge what the last `write` has made durable."""
         if not self.dirty:
             return
-        self.dirty, self._last, self._data = False, None, None
+        self.dirty = self._due = False
+        self._last = self._data = None
         self._measure()
         for channel in self.channels.values():
             channel.outgoing.committed()
@@ -292,7 +320,11 @@ class Links:
             self._transmit(channel)
 
     def finish(self) -> None:
-        """Send the acknowledgements that are waiting."""
+        """Postpone no commit and no acknowledgement any more."""
+        self._finishing = True
+        self._acknowledge()
+
+    def _acknowledge(self) -> None:
         if self._alarm is not None:
             self._alarm.cancel()
             self._alarm = None
@@ -302,8 +334,8 @@ class Links:
     def close(self) -> list[Event]:
         """Send and pass on nothing any more; return the delayed events."""
         self._closed = True
-        if self._alarm is not None:
-            self._alarm.cancel()
+        for alarm in filter(None, (self._alarm, self._postponed)):
+            alarm.cancel()
         for channel in self.channels.values():
             channel.incoming.close()
         delayed, self._delayed = self._delayed, {}
@@ -394,12 +426,12 @@ class Links:
             if connection.transport.is_closing():
                 return
         if announced != status:
-            urgent = channel.level or channel.unacknowledged > WINDOW // 4
-            if acknowledge or urgent or announced is None or announced[0] != self.level:
+            urgent = acknowledge or self._finishing or channel.pressed
+            if urgent or announced is None or announced[0] != self.level:
                 connection.transport.write(frame(ACK, STATUS.pack(*status)))
                 announced = status
             elif self._alarm is None:
-                self._alarm = self._peers.loop.call_later(_ACK_SECONDS, self.finish)
+                self._alarm = self._peers.loop.call_later(_ACK_SECONDS, self._acknowledge)
         if announced != channel.announced:
             channel.announced, channel.unacknowledged = announced, 0
 

@@ -319,10 +319,10 @@ class Steps:
 
     def finish(self) -> None:
         """Step all that has arrived."""
-        for _ in range(self.waiting // self._limit + 1):
-            self.flush()
         if self._batch.links is not None:
             self._batch.links.finish()
+        for _ in range(self.waiting // self._limit + 1):
+            self.flush()
 
     def pause(self, state: object) -> None:
         """Store what is not durable of a node that has finished, to go on from there."""
@@ -360,7 +360,7 @@ class Steps:
         try:
             self._wake_up()
             self._take()
-            if self.running:
+            if self.running and not self._postpones():
                 self._release()
         except _FAILURES as error:
             self._node.fail(error)
@@ -375,6 +375,16 @@ class Steps:
         peers = self._peers
         if peers.held and not peers.receiver.busy:
             peers.resume()
+
+    def _postpones(self) -> bool:
+        """Whether nothing waits for the batch's commit, so that it can be saved."""
+        batch = self._batch
+        return (
+            batch.links is not None
+            and self._incarnation is None
+            and not (batch.writes or batch.sends or batch.outputs or batch.requests)
+            and batch.links.postpones()
+        )
 
     def _wake_up(self) -> None:
         """Have timers that ran out while the machine was suspended come before what came after."""
