@@ -263,10 +263,15 @@ async def _disturb(
     advance: Callable[[float], None],
 ) -> None:
     """Run the load under faults, and undo these in the end."""
-    possible = possible_faults(cluster.module)
+    possible = set(possible_faults(cluster.module))
+    if result.random and options.application == APPLICATION:
+        possible.remove("full disk")  # only an application looks at the free space
     faults = [fault for fault in options.faults if fault in possible]
     if not faults:
-        raise ClusterFailure("none of the faults applies: `clock` does not if the spec has clocks")
+        raise ClusterFailure(
+            "none of the faults applies: `clock` needs a spec without clocks, and `full disk` an "
+            "application"
+        )
     nemesis = Nemesis(
         cluster,
         options.seed,

@@ -30,7 +30,7 @@ from accordant_runtime.host.config import Address
 from accordant_runtime.host.peer import Limits, Peer
 from accordant_runtime.host.statistics import Statistics
 from accordant_runtime.host.tls import certified
-from accordant_runtime.wire.frames import BYTES, FIRST_MESSAGE, FrameError, FrameReader
+from accordant_runtime.wire.frames import BYTES, FIRST_MESSAGE, REFUSAL, FrameError, FrameReader
 from accordant_runtime.wire.hello import (
     DISK,
     KNOWN,
@@ -47,6 +47,7 @@ from accordant_runtime.wire.hello import (
     objection,
 )
 from accordant_runtime.wire.hello import LIMIT as HELLO_LIMIT
+from accordant_runtime.wire.links import LinkError
 from accordant_runtime.wire.messages import Body
 from accordant_runtime.wire.pieces import BEGINNING, PIECE, Assembler, Large
 
@@ -123,6 +124,7 @@ class Connection(asyncio.Protocol):
         self._said: Hello | None = None
         self._hello: Hello | None = None  # the peer's, until it has said what it shares
         self.paused = False
+        self.refused = False  # by either end, after the handshake
         self.peer: Peer | None = None
         self.closed = asyncio.get_running_loop().create_future()
         self.transport: asyncio.Transport
@@ -166,6 +168,11 @@ class Connection(asyncio.Protocol):
                     peers.hold(self)
                 return
             self._shake(data)
+        except LinkError as error:
+            # It may last until somebody restores data, so both ends should log it and back off.
+            self.transport.write(encode_refusal(str(error)))
+            self.refused = True
+            self._refuse(error.reason, str(error), gently=True)
         except FrameError as error:
             self._refuse(error.reason, str(error))
 
@@ -175,6 +182,9 @@ class Connection(asyncio.Protocol):
             if kind in service.kinds:
                 service.frame(peer, kind, bytes(body))
                 return
+        if kind == REFUSAL and self._peers.strict:
+            self.refused = True
+            raise FrameError(f"it refuses this node: {decode_handshake(kind, bytes(body))}")
         if kind in (BEGINNING, PIECE):
             whole = self._assembler.add(kind, body)
             if whole is None:
@@ -553,7 +563,7 @@ class Peers:
                     # When dialing is over, a connection to a peer still serves until `close`.
                     if connection.peer is None:
                         connection.abort()
-                if connection.peer is not None:
+                if connection.peer is not None and not connection.refused:
                     pause = SHORTEST_PAUSE
             await asyncio.sleep(pause * (0.5 + self._random.random()))
             pause = min(2 * pause, LONGEST_PAUSE)

@@ -19,8 +19,11 @@ So of a batch with `done`, everything happened; the number is that of the batch 
 that was to be written was there already, since then there is no commit. Of a batch without, which
 only the last of a life can be, nothing has left the node. Whether its writes are durable the next
 `begin` tells: `commits` is the number of commits that the node has found in its store then, and the
-number in `batch` what it had to become. A batch that persists nothing and has no `done` has not
+number in `batch` what it had to become. A batch that needs no commit and has no `done` has not
 happened, as far as anybody can tell.
+
+In a module with clocks, steps have `now`, and `begin` and `batch` have the exact reading as
+`clock`. In one with shared constants, `begin` has them as `shared`.
 
 `begin` with an `incarnation` above 1 is a restart after whatever went before: a crash, or `end`,
 which a node writes that is stopped gracefully. To the protocol they are the same. A first life may
