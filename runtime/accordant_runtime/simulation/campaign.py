@@ -325,7 +325,7 @@ def _repeat(plan: Plan, module: Module, seed: int, monitor: Monitor | None) -> t
 
 
 @lru_cache(maxsize=4)
-def _cluster(module: Module, sizes: tuple[tuple[str, int], ...]) -> Any:
+def _cluster(module: Any, sizes: tuple[tuple[str, int], ...]) -> Any:
     """Return a cluster; finding shared constants for it may take too long to do for each seed."""
     return make_cluster(module, dict(sizes))
 

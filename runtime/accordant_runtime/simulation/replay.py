@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import TypeVar, assert_never
+from typing import assert_never
 
 from accordant_common.errors import AccordantError
 
@@ -62,8 +62,6 @@ from accordant_runtime.step import (
     call,
     failed_assertion,
 )
-
-_S = TypeVar("_S", bound=Step)
 
 
 class ReplayError(AccordantError):
@@ -246,11 +244,11 @@ class Player:
         """Return the code of every node, as it is or as it was before it crashed."""
         return {node.id: node.code for node in self.nodes.values()}
 
-    def stamped(self, step: _S, always: bool = False) -> _S:
+    def stamped(self, step: Step, always: bool = False) -> Step:
         """Return `step` with the `now` of its node, if it needs one and has none, or `always`."""
-        if self.clocks and isinstance(step, Handled) and (always or step.now is None):
-            return replace(step, now=self._now(step.node))
-        return step
+        if not self.clocks or isinstance(step, Crash | Restart | Forge):
+            return step
+        return replace(step, now=self._now(step.node)) if always or step.now is None else step
 
     def _now(self, node: NodeId) -> int:
         return self.clocks[node] // NANOSECONDS
@@ -268,8 +266,9 @@ class Player:
                 return "the spec declares no clocks"
             return drift_obstacle(self._drift, self.clocks, self.clocks | dict(step.clocks))
         node = self.nodes[step.node]
-        if self.clocks and isinstance(step, Handled) and step.now != self._now(node.id):
-            return f"`now` is {step.now}, but the clock of {node.id} reads {self._now(node.id)}"
+        timed = self.clocks and not isinstance(step, Crash | Restart | Forge)
+        if timed and (now := getattr(step, "now", None)) != self._now(node.id):
+            return f"`now` is {now}, but the clock of {node.id} reads {self._now(node.id)}"
         match step:
             case Restart():
                 if node.role in self._stopping:
