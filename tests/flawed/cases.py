@@ -134,6 +134,12 @@ CASES = (
         "reads_are_fresh",
     ),
     Case("viewstamped_replication_own_log", "viewstamped_replication", {"Replica": 3}),
+    Case(
+        "logless_reconfiguration_uncommitted",
+        "logless_reconfiguration",
+        {"Node": 3},
+        "one_primary_per_term",
+    ),
     Case("causal_broadcast_fifo", "causal_broadcast", {"Node": 3}, "causal_order"),
     Case("vector_clocks_one_ahead", "vector_clocks", {"Node": 3}, "causal_order"),
     Case("money_transfer_credits_twice", "money_transfer", {"Branch": 2}, "nothing_is_created"),

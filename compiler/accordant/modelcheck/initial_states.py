@@ -17,9 +17,16 @@ from accordant.finite.successors import initial_structure, rigid_structure
 from accordant.finite.ticks import durations
 from accordant.model.sorts import RoleSort
 from accordant.model.system import FaultyLayout, Model
-from accordant.model.term import BOOL, INT, Sort, Symbol, symbols_of
+from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
 from accordant.modelcheck.assumed import Meaning, assumed_constants
 from accordant.modelcheck.scope import is_sized
+from accordant.modelcheck.shared_constants import (
+    CLASSES,
+    NAMED,
+    can_list,
+    has_shared,
+    representatives,
+)
 
 _CONSTANTS = 16
 """How many meanings of the constants of roles are gone through."""
@@ -36,18 +43,34 @@ def starts(
     """Yield the initial states of an instance, one for each meaning of the roles' constants.
 
     `carriers`: of all sorts but quorums. `owners`: see `rigid_structure`. `faulty`: by the relation
-    that says so, the faulty nodes; if not given, they are any that the spec allows.
+    that says so, the faulty nodes; if not given, they are any that the spec allows, and values of
+    shared constants that differ only in the names of nodes count once.
     Raises `OutOfTime` if the solver has not found constants by the `deadline`.
     """
-    given = {d.sort: carriers[d.sort] for d in model.sorts if is_sized(d)}
-    given |= {sort: carriers[sort] for sort in computed_sorts(model) if sort in carriers}
-    assumed = [axiom.formula for axiom in model.axioms if axiom.origin in ("assumption", "option")]
-    for meaning in _meanings_of_all(model, carriers, parameters, faulty, deadline)[:_CONSTANTS]:
+    given, assumed = _given(model, carriers), _assumed(model)
+    limit = _limit(model, carriers, faulty)
+    for meaning in _meanings_of_all(model, carriers, parameters, faulty, deadline)[:limit]:
         rigid = rigid_structure(
             model, given, parameters=parameters, owners=owners, constants=meaning
         )
         if all(evaluate(formula, rigid, {}) for formula in assumed):
             yield from _with_offsets(model, with_own_integers(initial_structure(model, rigid)))
+
+
+def _given(model: Model, carriers: Mapping[Sort, Sequence[Value]]) -> dict[Sort, Sequence[Value]]:
+    given = {d.sort: carriers[d.sort] for d in model.sorts if is_sized(d)}
+    return given | {sort: carriers[sort] for sort in computed_sorts(model) if sort in carriers}
+
+
+def _assumed(model: Model) -> list[Term]:
+    return [axiom.formula for axiom in model.axioms if axiom.origin in ("assumption", "option")]
+
+
+def _limit(model: Model, carriers: Mapping[Sort, Sequence[Value]], faulty: object) -> int:
+    """Return how many meanings of the constants are gone through."""
+    if has_shared(model) and can_list(model, carriers):
+        return CLASSES if faulty is None else NAMED
+    return _CONSTANTS
 
 
 def _with_offsets(model: Model, start: Structure) -> Iterator[Structure]:
@@ -79,7 +102,8 @@ def are_all(
         return False  # who owns what was chosen before
     if any(INT in symbol.arguments for symbol in constants(model)):  # the solver tries few keys
         return prod(map(len, _choices(model, carriers, parameters, faulty).values())) <= _CONSTANTS
-    return len(_meanings_of_all(model, carriers, parameters, faulty, deadline)) <= _CONSTANTS
+    meanings = _meanings_of_all(model, carriers, parameters, faulty, deadline)
+    return len(meanings) <= _limit(model, carriers, faulty)
 
 
 def _meanings_of_all(
@@ -93,14 +117,42 @@ def _meanings_of_all(
 
     Where something is assumed of them and there are more ways, those that meet it are searched for.
     """
+    if has_shared(model) and can_list(model, carriers):
+        allowed = _allowed(model, carriers, parameters, faulty, deadline or Deadline(None))
+        return list(islice(allowed, _limit(model, carriers, faulty) + 1))
     choices = _choices(model, carriers, parameters, faulty)
     each = islice(product(*choices.values()), _CONSTANTS + 1)
     found = [dict(zip(choices, chosen, strict=True)) for chosen in each]
-    if len(found) <= _CONSTANTS or all(axiom.origin != "assumption" for axiom in model.axioms):
+    searched = has_shared(model) or any(axiom.origin == "assumption" for axiom in model.axioms)
+    if len(found) <= _CONSTANTS or not searched:
         return found
     given = {symbol: frozenset(rows) for symbol, rows in (faulty or {}).items()}
     meanings = assumed_constants(model, carriers, parameters, deadline)
     return [meaning | given for meaning in islice(meanings, _CONSTANTS + 1)]
+
+
+def _allowed(
+    model: Model,
+    carriers: Mapping[Sort, Sequence[Value]],
+    parameters: Mapping[str, int],
+    faulty: Mapping[Symbol, Collection[Row]] | None,
+    deadline: Deadline,
+) -> Iterator[dict[Symbol, Meaning]]:
+    """Yield the meanings that meet the assumptions, in a model whose constants can be listed."""
+    choices = _choices(model, carriers, parameters, faulty, most=None)
+    first = {symbol: meanings[0] for symbol, meanings in choices.items()}
+    rigid = rigid_structure(model, _given(model, carriers), parameters=parameters, constants=first)
+    assumed = _assumed(model)
+    for meaning in representatives(model, carriers, choices, named=faulty is not None):
+        deadline.check()
+        relations, functions = dict(rigid.relations), dict(rigid.functions)
+        for symbol, table in meaning.items():
+            if isinstance(table, Mapping):
+                functions[symbol] = table
+            else:
+                relations[symbol] = table
+        if all(evaluate(f, Structure(rigid.carriers, relations, functions), {}) for f in assumed):
+            yield meaning
 
 
 def _choices(
@@ -108,14 +160,15 @@ def _choices(
     carriers: Mapping[Sort, Sequence[Value]],
     parameters: Mapping[str, int],
     faulty: Mapping[Symbol, Collection[Row]] | None,
+    most: int | None = _CONSTANTS + 1,
 ) -> dict[Symbol, list[Meaning]]:
-    """Return what each constant may mean, up to one more than are gone through."""
+    """Return what each constant may mean, by default up to one more than are gone through."""
     meanings = {symbol: _meanings(symbol, carriers) for symbol in constants(model)}
     for byzantine in model.byzantine:
         symbol = byzantine.faulty
         allowed = _faulty(model, byzantine, carriers, parameters)
         meanings[symbol] = allowed if faulty is None else iter([frozenset(faulty[symbol])])
-    return {symbol: list(islice(found, _CONSTANTS + 1)) for symbol, found in meanings.items()}
+    return {symbol: list(islice(found, most)) for symbol, found in meanings.items()}
 
 
 def _faulty(

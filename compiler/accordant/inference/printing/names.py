@@ -180,7 +180,8 @@ def _noun(term: Term) -> str:
         if isinstance(current, Apply) and current.symbol.mutable:
             return _called(current.symbol)
         stack += children(current)
-    return snake(min((symbol.name for symbol in symbols_of(inner)), default="same")).strip("_")
+    names = (symbol.name.removeprefix("const.") for symbol in symbols_of(inner))
+    return snake(min(names, default="same")).strip("_")
 
 
 def snake(name: str) -> str:
