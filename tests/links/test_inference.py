@@ -1,0 +1,67 @@
+"""Invariants about pending messages are found, and printed in the language."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.pending import Links
+
+from tests.compiling import model_of
+from tests.infer.test_round_trip import round_trip
+
+SPECS = Path(__file__).parent / "specs"
+
+CHANNELS = """\
+protocol Channels
+network fifo
+enum Key: x, y
+request Go
+message Ask(key: option Key)
+message Told(node: Node)
+role Hub single:
+    on request Go:
+        broadcast Ask(none) to Node
+        for node in Node: send Told(node) to node
+        for node in Node: broadcast Told(node) to Node
+    on Ask(_) from node: Node: pass
+role Node:
+    on Ask(key) from hub: Hub: reply Ask(key)
+    on Told(node): send Ask(some x) to Hub
+"""
+
+
+def test_every_kind_of_atom_is_offered() -> None:
+    model = model_of(CHANNELS)
+    queries = map(Links(model).query, (word.term for word in vocabulary(model)))
+    assert {query.kind for query in queries if query} == {"some", "twice", "ahead"}
+
+
+def test_printed_lemmas_keep_their_meaning() -> None:
+    round_trip(CHANNELS)
+
+
+def test_money_in_flight_is_a_term_of_numeric_lemmas() -> None:
+    result = accordant.verify(SPECS / "payments.accord", jobs=1)
+    assert result.status == "proved"
+
+
+def test_a_cleanup_after_a_timeout_removes_a_file_that_is_then_committed() -> None:
+    result = accordant.explore(SPECS / "table_broken.accord")
+    assert result.violated == "table_is_readable"
+    assert "timeout patience" in str(result)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["lamport", "table_mended"])
+def test_proved_from_safety_alone(name: str) -> None:
+    assert accordant.verify(SPECS / f"{name}.accord").status == "proved"
+
+
+@pytest.mark.slow
+def test_lamport_needs_order(tmp_path: Path) -> None:
+    text = (SPECS / "lamport.accord").read_text("utf-8").replace("fifo", "at most once")
+    (tmp_path / "spec.accord").write_text(text, encoding="utf-8")
+    assert accordant.verify(tmp_path / "spec.accord").status == "refuted"
