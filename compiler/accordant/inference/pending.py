@@ -8,11 +8,19 @@ of the model, and `Links.query` is the inverse.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
 from itertools import product
 
 from msgspec.structs import replace
 
-from accordant.model.forms import Names, numbered, rename
+from accordant.model.forms import (
+    Names,
+    lift_conditionals,
+    miniscope,
+    negation_normal,
+    numbered,
+    rename,
+)
 from accordant.model.layout import History, SignatureLayout
 from accordant.model.links import Pending
 from accordant.model.pending import Pattern, Query, in_flight
@@ -89,6 +97,15 @@ class Links:
                 free = tuple(variable for variable in row if variable not in kept)
                 yield self.term(Query("sum", (Pattern(history, row, free, TRUE, weight),)))
 
+    def conditions(self) -> Iterator[Term]:
+        """Yield that a message is pending on a link or at all, with or without its integers."""
+        for history, stand_in in self._stand_ins.items():
+            row = tuple(Var(f"y{i}", sort) for i, sort in enumerate(stand_in.arguments))
+            amounts = tuple(variable for variable in row if variable.sort == INT)
+            for ends, fields in product((row[:2], row[:1], row[1:2], ()), (amounts, ())):
+                free = tuple(variable for variable in row if variable not in (*ends, *fields))
+                yield self.term(Query("some", (Pattern(history, row, free, TRUE),)))
+
     def query(self, term: Term) -> Query | None:
         """Return the query that a term answers, if there is one."""
         if not self.relations or not isinstance(term, Quantified | Or | Sum | Arithmetic):
@@ -135,6 +152,24 @@ class Links:
     def _copies(self, formula: Term) -> list[tuple[Pending, Apply]]:
         atoms = (part for part in conjuncts(formula) if isinstance(part, Apply))
         return [(self._by_symbol[a.symbol], a) for a in atoms if a.symbol in self._by_symbol]
+
+
+@lru_cache(10_000)
+def scoped(term: Term) -> Term:
+    """Return an equivalent formula that is cheaper to expand over whole carriers.
+
+    A formula about two copies has variables for both rows. Here each row has a quantifier of its
+    own, and only the column in which the two are compared is bound outside.
+    """
+    if not any(symbol.kind == "pending" for symbol in symbols_of(term)):
+        return term
+    cases = []
+    for free, body in _cases(term):
+        *rows, last = conjuncts(body)
+        compared = negation_normal(lift_conditionals(last))
+        ways = compared.operands if isinstance(compared, Or) else (compared,)
+        cases += (exists(free, conjunction((way, *rows))) for way in ways)
+    return miniscope(negation_normal(lift_conditionals(disjunction(cases))))
 
 
 def has_position(model: Model, variables: Iterable[Var]) -> bool:

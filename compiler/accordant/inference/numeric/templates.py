@@ -124,6 +124,7 @@ class Templates:
         self.conditions = [
             *self._made((c for symbol in stored for c in self._conditions(symbol)), "stored"),
             *self._made(self._entry_conditions(entries, stored), "stored"),
+            *self._made(Links(model).conditions(), "written"),
             *self._made(self._comparisons(), "written"),
             *self._made(_written_conditions(written), "written"),
             *self._made(map(_precondition, model.actions), "written"),

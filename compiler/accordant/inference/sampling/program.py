@@ -8,6 +8,7 @@ from math import prod
 from typing import assert_never
 
 from accordant.inference.atoms.atom import FORMALS, SLOTS, Word
+from accordant.inference.pending import scoped
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
@@ -57,7 +58,7 @@ class Program:
         for word in words:
             self._slots = {formal: slot for slot, formal in enumerate(word.formals)}
             self._terms: dict[Term, int] = {}
-            self._words.append((word, self._term(word.term)))
+            self._words.append((word, self._term(scoped(word.term))))
         self.heads, self.columns = self.heads_for(sizes)
 
     def heads_for(self, sizes: Mapping[Sort, int]) -> tuple[array[int], int]:

@@ -18,6 +18,7 @@ from accordant.deadline import Deadline
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Word
 from accordant.inference.lemma import Lemma, Part
+from accordant.inference.pending import scoped
 from accordant.inference.search.cti import Break, Claim
 from accordant.inference.search.transition import Transition, counted
 from accordant.model.sorts import OpaqueSort, RoleSort, SetSort
@@ -135,7 +136,7 @@ class Steps:
         """Return the literal of a word at each row, before the step or after it."""
         table = self._words.get((word, ground))
         if table is None:
-            holds, table = ground.formula(word.term), {}
+            holds, table = ground.formula(scoped(word.term)), {}
             for row in ground.rows([formal.sort for formal in word.formals]):
                 for formal, place in zip(word.formals, row, strict=True):
                     ground.bind(formal, place)
