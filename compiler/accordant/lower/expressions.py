@@ -231,7 +231,7 @@ class Scope(Context):
                         return equivalence(a, b)
             case checked.Compare():
                 compared = self._compare(expression)
-                if self.storage.has_relative_quorums:
+                if self.storage.compares_sets:
                     return without_sizes(self.storage, compared, self.names)
                 return compared
             case checked.Member(element=element, set=container):

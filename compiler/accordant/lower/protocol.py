@@ -168,7 +168,7 @@ def lower(protocol: checked.Protocol) -> Model:
     symbols = tuple(dict.fromkeys((*storage.symbols, *model.symbols)))
     model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=symbols)
     model = replace(model, axioms=(*model.axioms, *padding_axioms(model)))
-    return without_unused_sorts(model) if storage.has_relative_quorums else model
+    return without_unused_sorts(model) if storage.compares_sets else model
 
 
 def _closed(storage: Storage, body: checked.Expression) -> Term:

@@ -166,6 +166,7 @@ class Storage:
     requests: tuple[SignatureLayout, ...]
     outputs: tuple[SignatureLayout, ...]
     faulty: tuple[Symbol, ...] = ()
+    compares_sets: bool = False  # whether `membership` applies
     shapes: Shapes = dataclasses.field(default_factory=Shapes, compare=False)
     earlier: dict[Symbol, Symbol] = dataclasses.field(default_factory=dict, compare=False)
     recalled: dict[Symbol, checked.Recalled] = dataclasses.field(
@@ -193,11 +194,6 @@ class Storage:
                     if variable.name == name:
                         return variable
         raise KeyError((role, name))
-
-    @property
-    def has_relative_quorums(self) -> bool:
-        """Whether the protocol has quorums of a set."""
-        return any(isinstance(d, QuorumSort) and d.base is not None for d in self.sorts)
 
     def has_phase(self, role: str) -> bool:
         """Whether nodes of the role have a phase."""
@@ -250,6 +246,7 @@ def build_storage(protocol: checked.Protocol, recorded: frozenset[tuple[str, str
         requests=requests,
         outputs=outputs,
         faulty=tuple(faulty_symbol(byzantine.role.name) for byzantine in protocol.byzantine),
+        compares_sets=bool(relative_quorums(protocol) or _facts_about_sets(protocol)),
         shapes=shapes,
         clocks=protocol.clocks,
     )
@@ -316,7 +313,7 @@ def _sorts(protocol: checked.Protocol) -> Iterator[DeclaredSort]:
         yield EnumSort(_PHASE_SORT, PHASES)
     for type_ in _set_types(protocol):
         yield SetSort(set_sort(type_), set_member(type_), flat_shape(type_.element))
-    if protocol.integers:
+    if protocol.integers or _facts_about_sets(protocol):
         yield IntegerSort(INT, tuple(map(parameter_symbol, _integer_parameters(protocol))))
 
 
@@ -337,6 +334,19 @@ def relative_quorums(protocol: checked.Protocol) -> list[checked.Quorum]:
     return [quorum for quorum in protocol.quorums if quorum.type.name in used]
 
 
+def _facts_about_sets(protocol: checked.Protocol) -> tuple[checked.Property, ...]:
+    """Return the facts that have sets or integers, and not only quorums and their members."""
+    return tuple(
+        fact
+        for fact in protocol.facts
+        if not isinstance(fact.body, checked.Survives)
+        and any(
+            isinstance(getattr(node, "type", None), types.SetType | types.IntType)
+            for node in checked.walk(fact)
+        )
+    )
+
+
 def parameter_symbol(name: str) -> Symbol:
     """Return the constant for a parameter that is used as an integer."""
     return Symbol(f"parameter {name}", (), INT, False, kind="parameter", declared=name)
@@ -350,7 +360,9 @@ def _integer_parameters(protocol: checked.Protocol) -> list[str]:
         return {name.name for name in names if name.kind == "parameter"}
 
     p = protocol
-    used = named((p.ghosts, p.roles, p.properties, p.assumptions, p.scenarios))
+    used = named(
+        (p.ghosts, p.roles, p.properties, p.assumptions, p.scenarios, _facts_about_sets(p))
+    )
     tied = [named(parameter.assumption) for parameter in p.parameters]
     while more := {name for names in tied if names & used for name in names} - used:
         used |= more

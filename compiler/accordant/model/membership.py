@@ -6,10 +6,11 @@ form.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import combinations
 
 from accordant.model.forms import Names
+from accordant.model.system import Model
 from accordant.model.term import (
     FALSE,
     TRUE,
@@ -30,6 +31,7 @@ from accordant.model.term import (
     forall,
     free_among,
     negation,
+    symbols_of,
 )
 
 Contains = Callable[[Var], Term]
@@ -63,6 +65,23 @@ def base_condition(body: Term, node: Var, quorum: Var) -> Term | None:
         return None
     exact = atom.arguments == (node, quorum) and not free_among((quorum,), inside)
     return inside if exact else None
+
+
+def mentioned(model: Model) -> Iterator[Term]:
+    """Yield the formulas and values of the properties and actions."""
+    yield from (property_.formula for property_ in model.properties)
+    for action in model.actions:
+        yield from (action.guard, *(content.formula for content in action.contents))
+        yield from (update.value for update in action.updates)
+        yield from (assertion.formula for assertion in action.assertions)
+
+
+def only_of_sets(model: Model) -> frozenset[Sort]:
+    """Return the sorts of the quorums of all nodes whose declaration is only used with `of`."""
+    relative = {quorum.name for quorum in model.quorums if quorum.base is not None}
+    used = frozenset[Symbol]().union(*map(symbols_of, mentioned(model) if relative else ()))
+    plain = (quorum for quorum in model.quorums if quorum.base is None)
+    return frozenset(q.sort for q in plain if q.name in relative and q.member not in used)
 
 
 def at_least(count: int, sets: Sequence[tuple[Sort, Contains]], names: Names) -> Term:

@@ -7,6 +7,7 @@ from itertools import combinations, product
 
 from accordant.inference.atoms.atom import EXISTS, Word, growing
 from accordant.model.forms import instantiate
+from accordant.model.membership import only_of_sets
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import (
@@ -56,19 +57,9 @@ def of_quorums(model: Model, words: Sequence[Word]) -> Iterator[Word]:
 
 def of_all_nodes(model: Model) -> list[QuorumLayout]:
     """Return the quorums of all nodes of a role, without those that are only used with `of`."""
-    relative = {quorum.name for quorum in model.quorums if quorum.base is not None}
-    used = frozenset[Symbol]().union(*map(symbols_of, mentioned(model) if relative else ()))
+    unused = only_of_sets(model)
     plain = (quorum for quorum in model.quorums if quorum.met is None and quorum.base is None)
-    return [quorum for quorum in plain if quorum.name not in relative or quorum.member in used]
-
-
-def mentioned(model: Model) -> Iterator[Term]:
-    """Yield the formulas and values of the properties and actions."""
-    yield from (property_.formula for property_ in model.properties)
-    for action in model.actions:
-        yield from (action.guard, *(content.formula for content in action.contents))
-        yield from (update.value for update in action.updates)
-        yield from (assertion.formula for assertion in action.assertions)
+    return [quorum for quorum in plain if quorum.sort not in unused]
 
 
 def about_members(

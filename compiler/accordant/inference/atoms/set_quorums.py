@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from itertools import combinations_with_replacement
 
 from accordant.inference.atoms.atom import EXISTS, PART, Word, in_turn
-from accordant.inference.atoms.quorums import about_members, mentioned
+from accordant.inference.atoms.quorums import about_members
 from accordant.model.forms import instantiate
-from accordant.model.membership import base_given, has_base
+from accordant.model.membership import base_given, has_base, mentioned
 from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import (
     Apply,

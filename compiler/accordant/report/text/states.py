@@ -37,6 +37,7 @@ from accordant.model.layout import (
     leaves,
     symbols_in,
 )
+from accordant.model.membership import only_of_sets
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,
@@ -119,8 +120,10 @@ class Painter:
         naming, lines = self.naming, list[str]()
         for declaration in self.model.sorts:
             sort = declaration.sort
-            if isinstance(declaration, QuorumSort) and _has_all_pairs(declaration, structure):
-                continue  # they follow from the threshold
+            if isinstance(declaration, QuorumSort) and (
+                sort in only_of_sets(self.model) or _has_all_pairs(declaration, structure)
+            ):
+                continue  # they do not matter, or follow from the threshold
             if sort == self.model.positions:
                 continue
             computed = isinstance(declaration, ListSort | MapSort)  # their ranges can be large
@@ -180,17 +183,19 @@ class Painter:
                 for variable in role.variables:
                     if constant is not None and (variable.kind == "const") != constant:
                         continue
-                    yield from self._stored(variable.stored, owner + variable.name, node, structure)
+                    place, brackets = owner + variable.name, "()" if variable.arity else "[]"
+                    yield from self._stored(variable.stored, place, node, structure, brackets)
 
     def _stored(
-        self, stored: Stored, place: str, prefix: Row, structure: Structure
+        self, stored: Stored, place: str, prefix: Row, structure: Structure, brackets: str = "[]"
     ) -> Iterator[_Entry]:
         if isinstance(stored, StoredMap):
             for key in map_keys(stored, prefix, structure):
                 name = self.flat(stored.key, key)
                 if name.startswith("(") and isinstance(stored.key, Product):
                     name = name[1:-1]
-                yield from self._stored(stored.value, f"{place}[{name}]", prefix + key, structure)
+                entry = f"{place}{brackets[0]}{name}{brackets[1]}"
+                yield from self._stored(stored.value, entry, prefix + key, structure)
         elif isinstance(stored, StoredProduct) and _has_map(stored):
             names = stored.names or tuple(map(str, range(len(stored.parts))))
             for name, part in zip(names, stored.parts, strict=True):

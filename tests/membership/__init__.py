@@ -1,0 +1,1 @@
+"""Tests of quorums of a set and of shared constants."""
