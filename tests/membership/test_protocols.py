@@ -28,6 +28,13 @@ def test_joint_consensus_is_proved() -> None:
     assert verify(model_of(JOINT), VerifyOptions()).status == "proved"
 
 
+@pytest.mark.parametrize(("sign", "status"), [(">", "proved"), (">=", "refuted")])
+def test_a_fact_about_the_size_of_a_set_applies_to_a_variable(sign: str, status: str) -> None:
+    text = (SPECS / "large_enough.accord").read_text()
+    text = text.replace("size(founders) >", f"size(founders) {sign}")
+    assert verify(model_of(text), VerifyOptions()).status == status
+
+
 def test_switching_at_once_is_refuted_by_an_execution() -> None:
     joint = "before and (not joint or votes includes Majority of after)"
     assert joint in JOINT

@@ -7,11 +7,13 @@ form.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from itertools import combinations
 
-from accordant.model.forms import Names
-from accordant.model.system import Model
+from accordant.model.forms import Names, numbered, rename
+from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import (
+    BOOL,
     FALSE,
     TRUE,
     Apply,
@@ -30,9 +32,18 @@ from accordant.model.term import (
     exists,
     forall,
     free_among,
+    free_variables,
+    is_larger,
     negation,
+    subterms,
     symbols_of,
 )
+
+_KEYS = 2
+"""Variables at most that select one of the `base_sets`."""
+
+_SIZE, _DEPTH = 12, 5
+"""How large the formula of such a set may be."""
 
 Contains = Callable[[Var], Term]
 """A set of nodes, as the formula that a node is in it."""
@@ -74,6 +85,47 @@ def mentioned(model: Model) -> Iterator[Term]:
         yield from (action.guard, *(content.formula for content in action.contents))
         yield from (update.value for update in action.updates)
         yield from (assertion.formula for assertion in action.assertions)
+
+
+@dataclass(frozen=True, slots=True)
+class BaseSet:
+    """The `node`s of which `inside` holds, for some values of `keys`."""
+
+    node: Var
+    keys: tuple[Var, ...]
+    inside: Term
+
+    def renamed(self, prefix: str, node: Var) -> BaseSet:
+        """Return the same set with other variables; the keys are numbered after `prefix`."""
+        keys = tuple(Var(f"{prefix}{i}", key.sort) for i, key in enumerate(self.keys))
+        names = {self.node: node, **dict(zip(self.keys, keys, strict=True))}
+        return BaseSet(node, keys, rename(self.inside, numbered("bound "), names))
+
+
+def base_sets(model: Model, quorum: QuorumLayout) -> list[BaseSet]:
+    """Return the simple sets of which a spec takes quorums of one kind, and the sets in these."""
+    found: dict[BaseSet, None] = {}
+    for part in (part for formula in mentioned(model) for part in subterms(formula)):
+        if not isinstance(part, Quantified):
+            continue
+        chosen = (v for v in free_variables(part) if v.sort == quorum.sort)
+        for node, whole in filter(None, (base_given(part, variable) for variable in chosen)):
+            atoms = (t for t in subterms(whole) if isinstance(t, Apply) and node in t.arguments)
+            for inside in (whole, *(atom for atom in atoms if atom.sort == BOOL)):
+                free = free_variables(inside) - {node}
+                keys = tuple(
+                    dict.fromkeys(v for v in subterms(inside) if isinstance(v, Var) and v in free)
+                )
+                small = len(keys) <= _KEYS and not is_larger(inside, _SIZE, _DEPTH)
+                if (
+                    small
+                    and free <= free_variables(whole)
+                    and all(k.sort != quorum.sort for k in keys)
+                ):
+                    found[BaseSet(node, keys, inside).renamed("key ", Var("a node", node.sort))] = (
+                        None
+                    )
+    return list(found)
 
 
 def only_of_sets(model: Model) -> frozenset[Sort]:

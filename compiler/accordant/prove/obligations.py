@@ -71,6 +71,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
+from accordant.prove.base_sizes import with_known_bases
 from accordant.prove.totals import axioms_about_totals
 from accordant.verdict import Obligation
 
@@ -134,10 +135,9 @@ def obligations(
     assertions are given to what it has to show besides them.
     """
     enums = members(encoded)
+    given = [one for a in (*encoded.axioms, *facts) for one in with_known_bases(encoded, a)]
     totals = tuple(axioms_about_totals(model)) if uses_sums(model) else ()
-    axioms = tuple(
-        hypothesis(axiom.name, axiom.formula, enums) for axiom in (*encoded.axioms, *facts, *totals)
-    )
+    axioms = tuple(hypothesis(axiom.name, axiom.formula, enums) for axiom in (*given, *totals))
     if model.clocks is not None:  # true in every reachable state, whatever the handlers do
         axioms += tuple(hypothesis(*named, enums) for named in model.clocks.invariants())
     properties = tuple(hypothesis(p.name, p.formula, enums) for p in encoded.properties)
