@@ -1,0 +1,72 @@
+"""Inference of invariants about time."""
+
+import pytest
+from accordant.api.inferred import extended
+from accordant.inference.find import Options, find
+from accordant.inference.numeric.templates import Templates
+from accordant.inference.numeric.windows import Use, windows
+from accordant.inference.printing.formulas import Phrases, Unsayable
+from accordant.model.term import Quantified, Sort, Var, at_most
+from accordant.prove.verify import VerifyOptions, verify
+
+from tests.clocks.variants import NAMES, variant
+from tests.compiling import ROOT, compile_text
+
+
+def assert_inferred(one):
+    found = find(one.model, Options(seconds=300.0))
+    assert found.complete, found.reason
+    report = verify(extended(one, found.invariants).model, VerifyOptions(search=False))
+    assert report.status == "proved"
+
+
+@pytest.mark.parametrize(
+    "name", [n if n == "lease" else pytest.param(n, marks=pytest.mark.slow) for n in NAMES]
+)
+def test_a_lease_is_proved_from_safety_alone(name):
+    assert_inferred(variant(name))
+
+
+@pytest.mark.slow
+def test_the_bundled_lease_is_proved_without_its_invariants():
+    text = (ROOT / "specs/timed_lease.accord").read_text("utf-8")
+    assert_inferred(compile_text(text[: text.index("\nscenario ")]))
+
+
+def test_windows_follow_assignments():
+    model = variant("numbered").model
+    phrases, found = Phrases(model), windows(Templates(model))
+
+    def said(window):
+        names = dict.fromkeys(window.variables, "c")
+        inside = at_most(model.clocks.reading(window.node), window.end)
+        return [phrases.say(term, names) for term in (*window.source, *window.options, inside)]
+
+    claimed = [said(window) for window in found if window.use == Use.CLAIMED]
+    assert ["c.holding", "c.now <= c.asked + 4900"] in claimed
+    assert ["sent Grant(c.latest) to c", "c.waiting", "c.now <= c.asked + 4900"] in claimed
+    awaited = [said(window) for window in found if window.use == Use.AWAITED]
+    assert awaited == [["Server.now <= Server.granted + 5001"]]
+
+
+@pytest.mark.parametrize(
+    "formula",
+    [
+        "c.now <= c.until + 5",
+        "101 * (c.until - c.now) <= 99 * (5 - Server.now)",
+        "deadline(c.renew) = some (c.now + 1)",
+        "deadline(c.renew) = none",
+    ],
+)
+def test_formulas_about_time_are_printed_as_they_are_written(formula):
+    model = variant("timers", more=f"invariant i: forall c: Client: {formula}\n").model
+    lowered = model.properties[-1].formula
+    assert isinstance(lowered, Quantified)
+    assert Phrases(model).say(lowered.body, {lowered.variables[0]: "c"}) == formula
+
+
+def test_two_rounded_clocks_cannot_be_compared():
+    """As text, the inequality would compare their exact values."""
+    model, a, b = variant("lease").model, Var("a", Sort("Client")), Var("b", Sort("Client"))
+    with pytest.raises(Unsayable):
+        Phrases(model).say(at_most(*map(model.clocks.reading, (a, b))), {a: "a", b: "b"})

@@ -1,0 +1,77 @@
+"""Counterexamples with time: they are found, and their numbers are round."""
+
+import pytest
+from accordant.deadline import Deadline
+from accordant.model.clocks import NANOSECONDS
+from accordant.model.system import Ticked
+from accordant.modelcheck.bmc.phases import Phases
+from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
+from accordant.modelcheck.replay import is_initial, violations
+from accordant.modelcheck.search import Search
+from accordant.prove.verify import verify
+
+from tests.clocks.variants import FOLDER, variant
+from tests.compiling import model_of
+
+
+def ticks(trace):
+    """Return the milliseconds of each tick."""
+    steps = (step for step in trace.steps if isinstance(step.action.trigger, Ticked))
+    return [step.arguments[step.action.trigger.amount] / NANOSECONDS for step in steps]
+
+
+def starts(model, trace):
+    return {v for clock in model.clocks.clocks for v in trace.states[0].functions[clock].values()}
+
+
+def test_a_lease_that_ignores_drift_is_refuted():
+    model = variant("lease", "9800", "9900").model
+    report = verify(model)
+    (execution,) = report.executions
+    assert report.status == "refuted"
+    assert len(execution.trace.steps) == 7
+    assert starts(model, execution.trace) == {0}
+    (milliseconds,) = ticks(execution.trace)
+    assert 10000 / 1.01 <= milliseconds < 9900 / 0.99
+    assert milliseconds.is_integer()
+
+
+def test_a_bug_that_needs_a_fraction_of_a_millisecond_is_found():
+    """Without drift, equal durations are wrong only because the server rounds its clock down."""
+    text = (FOLDER / "lease.accord").read_text("utf-8")
+    model = model_of(text.replace("1 percent", "0").replace("9800", "10000"))
+    trace = Search(model).find_violation("one_holder", 120).trace
+    assert is_initial(model, trace.states[0])
+    assert violations(model, trace) == {"one_holder"}
+    assert any(start % model.clocks.units for start in starts(model, trace))
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new", "nodes", "steps"),
+    [
+        ("recovery", "2000 to", "1000 to", 0, 10),
+        pytest.param("majority", "970", "990", 2, 11, marks=pytest.mark.slow),
+    ],
+)
+def test_long_executions_with_one_tick_are_found_and_simplified(name, old, new, nodes, steps):
+    model = variant(name, old, new).model
+    (claim,) = model.properties
+    scope = Search(model).scopes[nodes]
+    long = Phases(model, [scope], claim.name).violation(Deadline(300))
+    found = SymbolicSearch(model, {scope: 0}, 16).simplified(claim.name, *long)
+    assert violations(model, found.trace) == {claim.name}
+    assert len(found.trace.steps) <= len(long[1].steps)
+    if "out of time" not in found.bound:
+        assert len(found.trace.steps) == steps
+        assert starts(model, found.trace) == {0}
+        assert [amount.is_integer() for amount in ticks(found.trace)] == [True]
+
+
+def test_a_failing_assertion_ends_a_long_execution():
+    model = variant("keyed", "59000", "61000").model
+    (name,) = (assertion.name for action in model.actions for assertion in action.assertions)
+    scope = Search(model).scopes[0]
+    long = Phases(model, [scope], name).violation(Deadline(300))
+    found = SymbolicSearch(model, {scope: 0}, 16).simplified(name, *long)
+    assert found.trace.steps[-1].action.handler == "on_request_use"
+    assert name in violations(model, found.trace)
