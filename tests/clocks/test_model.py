@@ -155,5 +155,5 @@ def test_the_handler_of_a_timer_that_is_never_armed_is_dead():
 invariant idle: forall n: Node: deadline(n.t) = none
 """
     report = verify(model_of(TIMERS + text), VerifyOptions(search=False))
-    dead = [f.message.split()[0] for f in report.findings if f.kind == "dead_action"]
-    assert (report.status, dead) == ("vacuous", ["Node.on_timeout_t"])
+    dead = [f.name for f in report.findings if f.kind == "dead_action"]
+    assert (report.status, dead) == ("unreachable handler", ["Node.on_timeout_t"])

@@ -8,9 +8,12 @@ from collections.abc import Iterator
 from accordant.inference.atoms.atom import occurrences
 from accordant.inference.printing.grouping import Meaning
 from accordant.inference.printing.implications import Implication
+from accordant.model.clocks import is_clock
+from accordant.model.forms import transform
 from accordant.model.operations import length
 from accordant.model.term import (
     INT,
+    ZERO,
     Apply,
     AtMost,
     Element,
@@ -73,6 +76,8 @@ def _name(plain: Implication) -> str:
     denied = isinstance(plain.then[0], Not)
     then = negation(plain.then[0]) if denied else plain.then[0]
     subjects = [*dict.fromkeys(_noun(term) for term in plain.given if _changes(term))]
+    if isinstance(then, AtMost) and all(map(_has_clock, children(then))):
+        return _ends_before(then, [noun for noun in subjects if noun != "now"] or ["lease"])
     subject = "_and_".join(subjects[:2]) or _noun(then)
     if not denied and (relation := _of_lists(then)):
         return "_".join(dict.fromkeys((*subjects[:1], *relation)))
@@ -155,6 +160,20 @@ def _amount(term: Term) -> str:
         return f"length_of_{_called(first.symbol)}"
     summed = any(isinstance(part, Sum) and first in subterms(part) for part in parts)
     return ("total_" if first.sort == INT else "number_of_") * summed + _called(first.symbol)
+
+
+def _has_clock(term: Term) -> bool:
+    return any(map(is_clock, subterms(term)))
+
+
+def _ends_before(comparison: AtMost, subjects: list[str]) -> str:
+    """Name a comparison of two remaining times after its variables, or else after what is given."""
+    sides = (transform(t, lambda a: ZERO if is_clock(a) else a) for t in children(comparison))
+    first, second = (
+        _amount(side) if _changes(side) else subject
+        for side, subject in zip(sides, (subjects[0], subjects[-1]), strict=True)
+    )
+    return f"{first}_ends_before_{second}"
 
 
 def _changes(term: Term) -> bool:
