@@ -31,7 +31,7 @@ from accordant.model.sorts import (
     RoleSort,
     SetSort,
 )
-from accordant.model.system import FaultyLayout, Model, QuorumLayout
+from accordant.model.system import FaultyLayout, Model, QuorumLayout, Ticked
 from accordant.model.term import BOOL, INT, Number, Sort, subterms
 
 TICKS = "number of ticks"
@@ -81,7 +81,9 @@ class Scope:
     def describe(self, model: Model) -> str:
         """Return the scope in words: `2 Acceptor, 1 Learner, 3 Ballot`."""
         lists = {d.sort.name for d in model.sorts_of(ListSort)}
-        special = {*size_names(model).values(), *lists}
+        ticks = (a.trigger for a in model.actions if isinstance(a.trigger, Ticked))
+        fast = {nodes.sort.name for tick in ticks for _, nodes in tick.fast}
+        special = {*size_names(model).values(), *lists, *fast}
         names = [f"{size} {name}" for name, size in self.sizes if name not in special]
         names += [f"link capacity {n}" for name, n in self.sizes if Sort(name) == model.positions]
         lengths = {name: size for name, size in self.sizes if name in lists}
