@@ -398,13 +398,6 @@ class Marks:
             return replace(part, old=True) if own else part
 
         formula = self._any(found)
-        if self._claim.by is not None and node.node is not None:  # that node took the request
-            anywhere = [
-                checked.Sent(r, self._joined(r, given_key, nothing), node.node, None, node.span)
-                for r in self._claim.requests
-                for nothing in ([None] * len(r.fields),)
-            ]
-            formula = self._all([formula, self._any([replace(e, old=node.old) for e in anywhere])])
         return walk.rewritten(formula, earlier) if node.old else formula
 
     # --- statements ----------------------------------------------------------------------------
@@ -427,8 +420,9 @@ class Marks:
             request, row = cast(checked.Request, table.subject), self._locals(table)
             handler = self._handlers[request.name]
             assert isinstance(handler.event, checked.RequestEvent)
-            condition: Expression = self._has(table, key, ()) if not row else key
-            if row:
+            if not row:
+                condition = self._has(table, key, ())
+            else:
                 patterns = tuple(checked.BindPattern(name.binding) for name in row)
                 pattern = checked.TuplePattern(self._row(table, row).type, patterns)
                 condition = checked.Match(self._entry(table, key), pattern, mark.span)
@@ -439,7 +433,8 @@ class Marks:
             branches.append(checked.Branch(condition, tuple(body), mark.span))
         named = checked.Let(checked.BindPattern(key.binding), mark.operation, mark.span)
         chosen = checked.If(tuple(branches), (), mark.span)
-        return self._if(checked.BoolValue(True, mark.span), [named, chosen])
+        procedure = checked.Procedure("linearize", (), (), None, mark.span)
+        return checked.Perform(procedure, (), (named, chosen), mark.span)
 
     def _linearized(self, node: Any, key: Expression) -> Any:
         """Record an output of the object; one with another identifier answers nothing."""

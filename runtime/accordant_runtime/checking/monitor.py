@@ -206,6 +206,11 @@ class Monitor:
         """
         return not self.broken(step)
 
+    def refuses(self, step: Step) -> bool:
+        """Whether a request will never be permitted: another operation has its identifier."""
+        lines = {claim.span.line for claim in self.model.linearizabilities if claim.span}
+        return bool(lines) and not lines.isdisjoint(self.broken(step))
+
     def broken(self, step: Step) -> tuple[int, ...]:
         """Return the lines of the spec that assume something which the step breaks."""
         if isinstance(step, Crash | Restart | Forge) or not self._assuming:

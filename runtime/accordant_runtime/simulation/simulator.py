@@ -413,6 +413,11 @@ class Simulation:
             step = self._declared.stamped(step)
         if observer is None or observer.permits(step):
             return False
+        refuses = getattr(observer, "refuses", None)
+        if kind == REQUEST and refuses is not None and refuses(step):
+            if about is None:
+                self._schedule_request()
+            return True
         later = self._world.now + self._network.randrange(*_PUT_OFF)
         self._world.schedule(later, kind, node, content, about)
         return True

@@ -1,0 +1,1 @@
+"""Linearizability: marks, model checking, and the histories of runs."""

@@ -1,0 +1,193 @@
+"""What `verify`, `build` and `explore` say of a `linearizable` property."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import accordant
+import pytest
+from accordant.api.verdicts import VerifyResult
+
+from tests.compiling import ROOT
+
+SPECS = Path(__file__).parent / "specs"
+
+LOCAL = """protocol Local
+opaque Value
+request Write(value: Value)
+request Read
+output Written
+output Found(value: option Value)
+
+object Register:
+    value: option Value
+    on request Write(new):
+        value := some new
+        output Written
+    on request Read: output Found(value)
+
+linearizable atomic: Register
+
+role Node single:
+    durable value: option Value
+    on request Write(new):
+        value := some new
+        output Written
+    on request Read:
+        output Found(value)
+"""
+WRITE, READ = "        output Written\n    on request Read:\n", "        output Found(value)\n"
+MARKED = LOCAL.replace(WRITE, f"        linearize\n{WRITE}").replace(
+    READ, f"        linearize\n{READ}"
+)
+
+
+def saved(folder: Path, text: str) -> Path:
+    path = folder / "spec.accord"
+    path.write_text(text, "utf-8")
+    return path
+
+
+def verified(spec: Path, proofs: Path, **options: Any) -> tuple[VerifyResult, Any]:
+    result = accordant.verify(spec, jobs=1, cache=proofs, **options)
+    (entry,) = result.data["linearizabilities"]
+    assert result.claim("atomic").status == entry["status"]
+    return result, entry
+
+
+def changed(name: str, old: str, new: str) -> str:
+    text = (SPECS / f"{name}.accord").read_text("utf-8")
+    assert old in text
+    return text.replace(old, new).partition("\ninvariant")[0]
+
+
+def test_without_marks_it_holds_in_named_instances(tmp_path: Path, proofs: Path) -> None:
+    result, entry = verified(saved(tmp_path, LOCAL), proofs)
+    assert (result.status, entry["status"]) == ("as expected", "holds")
+    assert entry["method"] == "model checking"
+    assert [one["sizes"] for one in entry["instances"]] == [
+        "1 Node, 2 Value, 2 operations",
+        "1 Node, 2 Value, 3 operations",
+    ]
+    assert "linearizability holds in the checked instances" in result.text.splitlines()[-1]
+    assert accordant.build(tmp_path / "spec.accord", output=tmp_path, cache=proofs).proved
+
+
+def test_marks_prove_it_with_inferred_invariants(tmp_path: Path, proofs: Path) -> None:
+    result, entry = verified(saved(tmp_path, MARKED), proofs)
+    assert (result.status, entry["status"]) == ("proved", "proved")
+    assert entry["method"] == "linearization points"
+    assert result.data["inferred"]
+    assert "proved by its linearization points" in result.text
+    assert "linearization points" in result.html()
+
+
+def test_marks_without_their_invariant_do_not_pass(tmp_path: Path, proofs: Path) -> None:
+    result, entry = verified(saved(tmp_path, MARKED), proofs, infer=False, search=20)
+    assert (result.status, entry["status"]) == ("not inductive", "holds")
+    assert "Node.on_request_read does not preserve atomic" in result.text
+    assert "<failure" in result.junit()
+
+
+def test_a_missing_mark_falls_back_on_model_checking(tmp_path: Path, proofs: Path) -> None:
+    spec = saved(tmp_path, LOCAL.replace(READ, f"        linearize\n{READ}"))
+    result, entry = verified(spec, proofs)
+    assert (result.status, entry["status"]) == ("as expected", "holds")
+    assert entry["marks"]["status"] == "refuted"
+    assert "a mark is misplaced or missing" in result.text
+    assert "misplaced" in result.html()
+    assert result.counterexample is None
+    assert accordant.build(spec, output=tmp_path, cache=proofs).status == "written"
+
+
+@pytest.mark.parametrize("text", [LOCAL, MARKED], ids=["unmarked", "marked"])
+def test_a_write_that_a_crash_loses_refutes_it(text: str, tmp_path: Path, proofs: Path) -> None:
+    spec = saved(tmp_path, text.replace("durable value", "value"))
+    result, entry = verified(spec, proofs)
+    assert (result.status, entry["status"]) == ("refuted", "refuted")
+    assert [(one["output"], one["answered"]) for one in entry["history"]] == [
+        ("Written", 1),
+        ("Found(none)", 3),
+    ]
+    assert "n1: Read -> Found(none) in step 3" in result.text
+    assert "Not linearizable" in result.html()
+    with pytest.raises(accordant.SpecError):
+        accordant.build(spec, output=tmp_path, cache=proofs)
+
+
+def test_a_scenario_can_lead_to_the_violation(tmp_path: Path, proofs: Path) -> None:
+    steps = ["request Write(v)", "request Read", "request Read", "crash", "request Read"]
+    scenario = "".join(f"    Node: {step}\n" for step in steps)
+    text = f"{LOCAL.replace('durable value', 'value')}scenario lost:\n{scenario}"
+    result, entry = verified(saved(tmp_path, f"{text}    expect violation of atomic\n"), proofs)
+    assert (result.status, result.claim("lost").status) == ("refuted", "happens")
+    assert len(entry["history"]) == 4
+
+
+def test_a_protocol_that_never_answers_does_not_pass(tmp_path: Path, proofs: Path) -> None:
+    silent = LOCAL.partition("    durable")[0] + "    on request Write(_): pass\n"
+    silent += "    ready: bool\n    on request Read:\n        if ready: output Written\n"
+    result, entry = verified(saved(tmp_path, silent), proofs)
+    assert (result.status, entry["status"]) == ("unknown", "unknown")
+    assert "no operation is answered" in entry["reason"]
+
+
+def test_explore_limits_the_operations(tmp_path: Path) -> None:
+    spec = saved(tmp_path, LOCAL.replace("durable value", "value"))
+    one = accordant.explore(spec, size={"Value": 1, "operations": 1})
+    assert (one.status, one.data["operations"]) == ("holds", 1)
+    assert "at most 1 operation on Register" in one.text
+    two = accordant.explore(spec, size={"Value": 1})
+    assert two.violated == "atomic"
+    assert "operations on Register" in two.text
+    with pytest.raises(accordant.UsageError, match="operations is between 1 and 5"):
+        accordant.explore(spec, size={"operations": 6})
+
+
+@pytest.mark.parametrize("name", ["key_value", "queue"])
+def test_other_objects_are_proved(name: str, proofs: Path) -> None:
+    result, entry = verified(SPECS / f"{name}.accord", proofs, infer=False)
+    assert (result.status, entry["status"]) == ("proved", "proved")
+    assert ("clients do not use one `id`" in result.text) == (entry["by"] == "id")
+
+
+@pytest.mark.slow
+def test_the_bundled_register_is_proved(proofs: Path) -> None:
+    result, entry = verified(ROOT / "specs/linearizable_register.accord", proofs, infer=False)
+    assert (result.status, entry["status"]) == ("proved", "proved")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["abd", "counter", "tickets"])
+def test_it_holds_without_hints(name: str, proofs: Path) -> None:
+    result, entry = verified(SPECS / f"{name}.accord", proofs)
+    assert (result.status, entry["status"]) == ("as expected", "holds")
+
+
+@pytest.mark.slow
+def test_abd_needs_its_write_back(proofs: Path) -> None:
+    result, entry = verified(SPECS / "abd_without_write_back.accord", proofs)
+    assert result.status == "refuted"
+    assert len(entry["execution"]["elements"]["Replica"]) == 3
+    assert [one["output"] for one in entry["history"]] == [None, "Found(some v0)", "Found(none)"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "old", "new", "said"),
+    [
+        ("key_value", "durable done", "done", "second, different answer"),
+        ("counter", "Increase(amount: int) at most once", "Increase(amount: int)", "Added"),
+        ("queue", "output Dequeued(items[0])\n        items := items[1:]\n\n    on",
+         "output Dequeued(items[-1])\n        items := items[:-1]\n\n    on", "Dequeue ->"),
+        ("tickets", "        if id not in holders:\n", "        if true:\n", "Seen("),
+    ],
+    ids=["forgotten retry", "duplicate", "stack", "retry applied twice"],
+)  # fmt: skip
+def test_flawed_variants_are_refuted(
+    name: str, old: str, new: str, said: str, tmp_path: Path, proofs: Path
+) -> None:
+    result, entry = verified(saved(tmp_path, changed(name, old, new)), proofs)
+    assert (result.status, entry["status"]) == ("refuted", "refuted")
+    assert said in result.text.partition("operations on")[2]
