@@ -111,6 +111,15 @@ def test_a_run_of_nine_nodes_conforms_without_listing_quorums(
     assert run.outputs
 
 
+@pytest.mark.parametrize("name", ["first_holder", "view_leader", "joint_election"])
+def test_the_generated_code_conforms(name: str) -> None:
+    path = ROOT / SPECS / f"{name}.accord"
+    code, monitor = module(path), Monitor(compiled(path).model)
+    for seed in range(4):
+        simulate(code, make_cluster(code, {"Node": 5}), seed, steps=150, observer=monitor)
+        assert monitor.violations == []
+
+
 @pytest.mark.parametrize(
     ("name", "sizes", "classes", "named"),
     [

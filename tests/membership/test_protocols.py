@@ -35,6 +35,13 @@ def test_a_fact_about_the_size_of_a_set_applies_to_a_variable(sign: str, status:
     assert verify(model_of(text), VerifyOptions()).status == status
 
 
+def test_an_initial_value_can_name_the_node() -> None:
+    text = (SPECS / "first_holder.accord").read_text()
+    assert verify(model_of(text), VerifyOptions()).status == "proved"
+    wrong = text.replace("{self, first}", "{first}")
+    assert verify(model_of(wrong), VerifyOptions()).status == "refuted"
+
+
 def test_switching_at_once_is_refuted_by_an_execution() -> None:
     joint = "before and (not joint or votes includes Majority of after)"
     assert joint in JOINT

@@ -7,13 +7,17 @@ from accordant.lower.data import default_value
 from accordant.lower.expressions import Scope
 from accordant.lower.storage import Storage
 from accordant.lower.values import MapValue, Names, SymbolicValue
+from accordant.model.term import Term
 
 
 def initial_value(
-    storage: Storage, variable: checked.Variable, names: Names | None = None
+    storage: Storage,
+    variable: checked.Variable,
+    names: Names | None = None,
+    node: Term | None = None,
 ) -> SymbolicValue:
-    """Return the value that a variable begins with, which depends on nothing."""
-    scope = Scope(storage, names or Names())
+    """Return the value that a variable of `node` begins with, which depends on no state."""
+    scope = Scope(storage, names or Names(), node)
     if variable.initial is None:
         return default_value(scope, variable.type)
     return _everywhere(scope, variable.type, variable.initial)

@@ -298,7 +298,8 @@ class HandlerScope(StepScope):
     def _clear(self, statement: checked.Clear) -> None:
         variable = statement.variable
         place = ("" if variable.role is None else variable.role.name, variable.name)
-        present, first = self.now[place], initial_value(self.storage, variable, self.names)
+        present = self.now[place]
+        first = initial_value(self.storage, variable, self.names, self.stepping)
         assert isinstance(present, MapValue)
         assert isinstance(first, MapValue)
         key = self.names.for_shape(present.key, _pattern_name(statement.pattern))

@@ -64,6 +64,7 @@ from accordant.model.layout import (
     SignatureLayout,
     leaves,
 )
+from accordant.model.substitute import substitute
 from accordant.model.system import (
     Action,
     Axiom,
@@ -83,6 +84,7 @@ from accordant.model.term import (
     Var,
     conjunction,
     equal,
+    free_among,
 )
 
 
@@ -358,7 +360,7 @@ def _crash_action(
     for variable in role.variables:
         if variable.kind == "volatile" and not role.stops:
             place = (role.type.name, variable.name)
-            scope.now[place] = initial_value(storage, variable, names)
+            scope.now[place] = initial_value(storage, variable, names, node)
     if role.states and not role.state_durable and not role.stops:
         assert role.initial_state is not None
         scope.now[role.type.name, "state"] = _state_value(role.type.name, role.initial_state)
@@ -418,8 +420,9 @@ def _initial(storage: Storage, protocol: checked.Protocol) -> Iterator[Update]:
     owners.append((storage.ghosts, protocol.ghosts, None))
     for layout, variables, role in owners:
         own_names = {variable.name: Names() for variable in layout.variables}
+        node = Var("self", layout.sort or BOOL)
         initial = {
-            variable.name: initial_value(storage, variable, own_names[variable.name])
+            variable.name: initial_value(storage, variable, own_names[variable.name], node)
             for variable in variables
             if variable.kind != "const"
         }
@@ -435,7 +438,8 @@ def _initial(storage: Storage, protocol: checked.Protocol) -> Iterator[Update]:
             formals = () if layout.sort is None else (names.fresh("n", layout.sort),)
             value = initial[stored_variable.name]
             for symbol, columns, term in define(stored_variable.stored, formals, value, names):
-                yield Update(symbol, columns, term)
+                own = {node: formals[0]} if free_among((node,), term) else {}
+                yield Update(symbol, columns, substitute(term, own))
     signature: SignatureLayout
     for signature in (*storage.messages, *storage.requests, *storage.outputs):
         for history in signature.histories:

@@ -31,7 +31,7 @@ _INSTANCES = 16
 
 
 def with_known_bases(model: Model, fact: Axiom) -> Iterator[Axiom]:
-    """Yield an axiom, and if it is such a fact, its instances for the sets in the formulas of `model`."""
+    """Yield an axiom, and if it is such a fact, its instances for the sets of `model`."""
     yield fact
     whole = fact.formula
     if fact.origin != "fact" or not isinstance(whole, Quantified) or whole.kind != "forall":
