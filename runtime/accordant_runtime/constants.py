@@ -7,7 +7,7 @@ from contextlib import suppress
 from random import Random
 from typing import Any
 
-from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.contract import Module, NodeId, shared_fields
 from accordant_runtime.draw import Draw, Pool, can_draw, drawer, every
 from accordant_runtime.roster import ClusterError, by_role, nodes, parameters
 from accordant_runtime.shared import (
@@ -188,6 +188,11 @@ def _mend(
     if not draws:
         require_assumptions(module, cluster, constants)
     names = ", ".join(dict.fromkeys(f"`{name}`" for name, _ in broken))
+    if any((SHARED, name) not in draws for name in shared_fields(module)):
+        raise ClusterError(
+            "no values of the other constants were found with which the given shared constants "
+            f"meet what the spec assumes ({names})"
+        )
     raise ClusterError(
         f"no constants were found that meet what the spec assumes ({names}); "
         "give them, on the command line with --constants FILE"

@@ -24,7 +24,6 @@ from accordant_runtime.types import (
     TupleShape,
     Types,
     UnionShape,
-    default,
 )
 
 SHARED: Final = ""
@@ -70,14 +69,7 @@ def shared_value(module: Module, cluster: Any, name: str, *arguments: object) ->
     field = shared_fields(module)[name]
     if not arguments:
         return getattr(cluster, field)
-    if (apply := getattr(cluster, f"{field}_of", None)) is not None:
-        return apply(arguments[0] if len(arguments) == 1 else arguments)
-    value, shape = getattr(cluster, field), shared_constants(module)[name].result
-    for argument in arguments:  # a map that the code uses as a whole
-        assert isinstance(shape, MapShape)
-        shape = shape.value
-        value = value[argument] if argument in value else default(shape)
-    return value
+    return getattr(cluster, f"{field}_of")(arguments[0] if len(arguments) == 1 else arguments)
 
 
 def encode_shared(module: Module, cluster: Any) -> dict[str, Json]:

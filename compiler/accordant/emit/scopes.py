@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import dataclasses
 import keyword
-from collections import Counter
 from dataclasses import dataclass
 
 from accordant.check import checked
@@ -200,26 +199,13 @@ def build_names(protocol: checked.Protocol) -> Names:
 
 
 def _name_shared(protocol: checked.Protocol, module: Scope, cluster: Scope) -> None:
-    """Name the shared constants. A map is a function, unless code uses it as a whole."""
-    if not protocol.constants:
-        return
-    handlers = (handler for role in protocol.roles for handler in role.handlers)
-    code = tuple((handler.guard, executable(handler.body)) for handler in handlers)
-    initial = tuple(v.initial for r in protocol.roles for v in r.variables if v.kind != "ghost")
-    whole: Counter[str] = Counter()  # expressions that are maps, less those that are indexed
-    for node in checked.walk((code, initial, protocol.assumptions)):
-        root = node
-        while isinstance(root, checked.Lookup):
-            root = root.map
-        if isinstance(node, checked.Read | checked.Lookup) and isinstance(root, checked.Read):
-            count = isinstance(node.type, MapType) - isinstance(node, checked.Lookup)
-            whole[root.variable.name] += count if root.node is None else 0
+    """Name the shared constants. The checker allows a map only to be indexed, like a function."""
     for constant in protocol.constants:
         name, taken = names.identifier(constant.name), cluster.taken | _globals(module)
         while name in taken or f"{name}_of" in taken or keyword.iskeyword(name):
             name += "_"
         cluster.give(("shared", constant.name), name)
-        if isinstance(constant.type, MapType) and not whole[constant.name]:
+        if isinstance(constant.type, MapType):
             cluster.give(("method", constant.name), f"{name}_of")
 
 
