@@ -75,6 +75,13 @@ def test_a_run_replays_from_its_text_and_some_timers_fire_as_early_as_allowed():
     assert min(slack) == 0 < max(slack)
 
 
+def test_long_timers_fire_although_requests_keep_restarting_them():
+    module = module_of(ROOT / "tests/clocks/specs/timers.accord")
+    runs = [simulate(module, make_cluster(module), s, steps=200, record=True) for s in range(10)]
+    fired = Counter(type(s.timer) for r in runs for s in r.schedule.steps if isinstance(s, Timeout))
+    assert all(fired[timer] >= 5 for timer in module.TIMERS.values()), fired
+
+
 def tick(first, second=None):
     return Tick((("n1", first * NANOSECONDS), ("n2", (second or first) * NANOSECONDS)))
 

@@ -4,7 +4,8 @@ A fault that a link's declaration excludes is replaced by a delay, which is how 
 from above. Only the head of a fifo link is in the heap, so whatever delays it delays the rest.
 
 Protocols with clocks go wrong within milliseconds of a deadline that may be minutes away. So a
-pause often ends when some node's clock reaches one of its thresholds.
+pause often ends when some node's clock reaches one of its thresholds. And requests that keep
+restarting a long timer would keep it from ever firing, so there are quiet periods without them.
 """
 
 from __future__ import annotations
@@ -30,11 +31,23 @@ from accordant_runtime.node import Node
 from accordant_runtime.simulation.clocks import Clocks, Thresholds
 from accordant_runtime.simulation.faults import Faults
 from accordant_runtime.simulation.observer import Witness
-from accordant_runtime.simulation.world import DELIVER, PAUSE, TICK, TIMEOUT, Event, VirtualWorld
+from accordant_runtime.simulation.world import (
+    DELIVER,
+    HEAL,
+    PAUSE,
+    RESTART,
+    TICK,
+    TIMEOUT,
+    Event,
+    VirtualWorld,
+)
 from accordant_runtime.step import Deliver, Handled
 
 _LONGEST_ALONE: Final = 2_000_000
 """A longer pause, in microseconds, is one of all nodes: the others would use up the run's steps."""
+
+_QUIET: Final = 0.25
+"""The share of the pauses that are quiet periods instead, if a timer is running."""
 
 _AROUND: Final = (0, 0, 0, 1, -1, -10)
 """Where a pause ends, in milliseconds from a threshold."""
@@ -185,8 +198,15 @@ class DeclaredWorld(VirtualWorld):
     def _pause(self, clocks: Clocks) -> None:
         """Pause one node or all of them, until a threshold or for a random time."""
         random, nodes = self._timing, list(self.nodes.values())
-        self.counts["pauses"] += 1
         self._schedule_pause()
+        due = [
+            (node.id, self._deadlines[node.id, timer]) for node in nodes for timer in node.timers
+        ]
+        if due and random.random() < _QUIET:
+            length = int(clocks.until(*random.choice(due)) * random.uniform(1.0, 4.0))
+            self._quiet(length, repairs=random.random() < 0.5)
+            return
+        self.counts["pauses"] += 1
         low, high = self._faults.pause_range
         length = extra = random.randint(low * 1000, high * 1000)
         node = random.choice(nodes)
@@ -198,6 +218,12 @@ class DeclaredWorld(VirtualWorld):
                 return
             length += extra
         self._paused[random.choice(nodes).id] = self.now + length
+
+    def _quiet(self, length: int, repairs: bool) -> None:
+        """Postpone requests and new faults. Without `repairs`, partitions and outages last, too."""
+        running = (DELIVER, TIMEOUT, RESTART, HEAL) if repairs else (DELIVER, TIMEOUT)
+        self.heap[:] = [e if e[2] in running else (e[0] + length, *e[1:]) for e in self.heap]
+        heapify(self.heap)
 
     def _stall(self, end: int) -> None:
         """Let nothing happen before `end`. Timers keep their deadlines; all else is postponed."""
