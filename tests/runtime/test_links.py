@@ -7,6 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from accordant.api.schedules import schedule_of
+from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant_runtime.checking import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import schedule_for
 from accordant_runtime.simulation.campaign import Plan, reproduce
@@ -86,6 +89,15 @@ def test_an_ignored_message_is_consumed_and_a_crash_leaves_the_link_alone():
     assert result.ignored == (2,)
     assert len(result.taken) == 6
     assert result.nodes["n2"].last == 2
+
+
+def test_a_counterexample_with_a_skipped_message_replays_on_the_code():
+    model = model_of(SPEC)
+    options = ExploreOptions(sizes={"Node": 1, "link": 2}, seconds=60)
+    schedule = schedule_of(model, explore(model, options).found.trace, M)
+    monitor = Monitor(model)
+    assert len(replay(M, schedule, monitor).ignored) == 1
+    assert [violation.name for violation in monitor.violations] == ["small"]
 
 
 def test_shrinking_keeps_the_ignored_head_of_a_fifo_link():

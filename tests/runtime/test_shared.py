@@ -4,15 +4,20 @@ from __future__ import annotations
 
 from random import Random
 
+import accordant
 import pytest
+from accordant.api.schedules import schedule_of
+from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant_runtime.checking import Monitor
 from accordant_runtime.codec import CodecError
 from accordant_runtime.constants import broken_assumptions, draw_cluster
 from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.shared import decode_shared, encode_shared
+from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.simulator import simulate
 
 from tests.compiling import ROOT
-from tests.runtime.building import module_of
+from tests.runtime.building import model_of, module_of, module_path
 
 M = module_of(ROOT / "tests/emit/specs/systems.accord")
 
@@ -57,6 +62,38 @@ def test_a_function_may_be_a_table_with_text_keys():
 def test_malformed_constants_are_refused(data, message):
     with pytest.raises(CodecError, match=message):
         decode_shared(M, data)
+
+
+ELSEWHERE = """protocol Elsewhere
+network fifo
+counter View
+const founders: set Node
+const leader(view: View): Node
+const history: list int
+request Go
+message Lead
+role Node:
+    view: View
+    led: bool
+    on request Go:
+        assume self in founders
+        view += 1
+        send Lead to leader(view)
+    on Lead: led := true
+safety founders_lead: forall n: Node: n.led implies n in founders
+"""
+
+
+def test_seeds_and_model_checking_find_the_constants_that_break_a_property(tmp_path):
+    spec = tmp_path / "elsewhere.accord"
+    spec.write_text(ELSEWHERE)
+    module, model = module_of(spec), model_of(spec)
+    run = accordant.simulate(module_path(spec), spec=spec, seeds=8, steps=30, jobs=1)
+    found = explore(model, ExploreOptions(sizes={"Node": 2}, seconds=60)).found
+    for schedule in run.schedule, schedule_of(model, found.trace, module):
+        monitor = Monitor(model)
+        replay(module, schedule, monitor)
+        assert [violation.name for violation in monitor.violations] == ["founders_lead"]
 
 
 def test_unknown_nodes_and_broken_assumptions_are_refused():

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cached_property
 from itertools import islice, pairwise, permutations, product
 from typing import Any, assert_never, cast
 
@@ -22,6 +23,7 @@ from accordant_runtime.shared import SHARED, shared_constants
 from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.simulation.replay import ReplayError, replay
 
+from accordant.finite.evaluate import carrier
 from accordant.finite.naming import set_rows
 from accordant.finite.rigid import constants as rigid_constants
 from accordant.finite.structure import Row, Structure, Value
@@ -39,6 +41,7 @@ from accordant.model.layout import (
     StoredVariant,
     Variant,
     leaves,
+    symbols_in,
 )
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.system import (
@@ -52,7 +55,7 @@ from accordant.model.system import (
     Started,
     TimedOut,
 )
-from accordant.model.term import Sort, Symbol, Var
+from accordant.model.term import INT, Sort, Symbol, Var
 from accordant.report.text.states import map_keys, value_at
 from accordant.verdict import Step, Trace
 
@@ -138,7 +141,7 @@ class _Converter:
         self.trace = trace
         self.module = module
         self.codec = Codec(module)
-        self.ordered = model.orders
+        self.ordered = [sort for sort in model.orders if sort != model.positions]
         self.sets = {d.sort: d for d in model.sorts_of(SetSort)}
         self.lists = {d.sort: d for d in model.sorts_of(ListSort)}
         self.maps = {d.sort: d for d in model.sorts_of(MapSort)}
@@ -155,6 +158,8 @@ class _Converter:
             sort for s in rigid_constants(model) for sort in self._inside((*s.arguments, s.result))
         }
         for declaration in model.sorts_of(OrderedSort):
+            if declaration.sort == model.positions:
+                continue
             sort, elements = declaration.sort, start.carriers[declaration.sort]
             zero = module.ORDEREDS[sort.name]
             if declaration.next is not None:
@@ -252,18 +257,44 @@ class _Converter:
         return readings
 
     def shared(self, start: Structure) -> dict[str, Json]:
-        """Return the shared constants, by name."""
+        """Return the shared constants that the state has, by name."""
         constants, found = shared_constants(self.module), {}
         for variable in self.model.ghosts.variables:
-            if variable.kind == "const":
-                data = self._constant(variable.stored, (), start)
-                if arity := len(constants[variable.name].arguments):
-                    entries = [([key], value) for key, value in data]
-                    for _ in range(arity - 1):
-                        entries = [([*keys, k], v) for keys, inner in entries for k, v in inner]
-                    data = {"entries": [[k if arity > 1 else k[0], v] for k, v in entries]}
-                found[variable.name] = data
+            stored = variable.stored
+            known = all(s in start.relations or s in start.functions for s in symbols_in(stored))
+            if variable.kind != "const" or not known:
+                continue
+            if constants[variable.name].arguments:
+                entries = self._entries(stored, (), start)
+                found[variable.name] = {"entries": [[k if k[1:] else k[0], v] for k, v in entries]}
+            else:
+                found[variable.name] = self._constant(stored, (), start)
         return found
+
+    def _entries(self, stored: Stored, row: Row, start: Structure) -> Iterator[tuple[Json, Json]]:
+        """Yield the arguments and values of a shared function.
+
+        The code and the model fill the gaps among integers differently, so every integer of the
+        execution gets an entry.
+        """
+        if not isinstance(stored, StoredMap):
+            yield [], self._constant(stored, row, start)
+            return
+        keys = dict.fromkeys(map_keys(stored, row, start))
+        if INT in (sorts := leaves(stored.key)):
+            columns = (self._integers if s == INT else carrier(start, s) for s in sorts)
+            keys |= dict.fromkeys(product(*columns))
+        for key in keys:
+            for rest, value in self._entries(stored.value, (*row, *key), start):
+                yield [self._flat(stored.key, iter(key)), *rest], value
+
+    @cached_property
+    def _integers(self) -> list[int]:
+        """The integers in the arguments of the steps and in the variables."""
+        values = [value for step in self.trace.steps for value in step.arguments.values()]
+        for state in self.trace.states:
+            values += [value for table in state.functions.values() for value in table.values()]
+        return sorted({0, *(value for value in values if type(value) is int)})
 
     def constants(self, start: Structure) -> Iterator[tuple[str, dict[str, Json]]]:
         """Yield the constants of each node that has some, by name."""
