@@ -84,6 +84,7 @@ safety founders_lead: forall n: Node: n.led implies n in founders
 """
 
 
+@pytest.mark.slow
 def test_seeds_and_model_checking_find_the_constants_that_break_a_property(tmp_path):
     spec = tmp_path / "elsewhere.accord"
     spec.write_text(ELSEWHERE)

@@ -334,8 +334,10 @@ def _simulate(plan: Plan, module: Module, seed: int, monitor: Monitor | None, re
     cluster = _cluster(module, tuple(plan.sizes.items()))
     codec, roles = Codec(module), nodes(module, cluster)
     constants = {id: dict(values) for id, values in plan.constants.items()}
-    if plan.choices:
-        for id, chosen in plan.choices[seed % len(plan.choices)].items():
+    # A choice makes a handler's `assume self in founders` true of all nodes, which hides the rest.
+    turn, drawn = divmod(seed, 2) if shared_fields(module) else (seed, 0)
+    if plan.choices and not drawn:
+        for id, chosen in plan.choices[turn % len(plan.choices)].items():
             constants[id] = {**chosen, **constants.get(id, {})}
     shared = decode_shared(module, constants.pop(SHARED, {}), complete=False)
     given = {id: codec.decode_constants(roles[id], values) for id, values in constants.items()}

@@ -46,6 +46,9 @@ from accordant_runtime.step import Deliver, Handled
 _LONGEST_ALONE: Final = 2_000_000
 """A longer pause, in microseconds, is one of all nodes: the others would use up the run's steps."""
 
+_BACKLOG: Final = 8
+"""Nothing is forged on a fifo link that holds this many messages."""
+
 _QUIET: Final = 0.25
 """The share of the pauses that are quiet periods instead, if a timer is running."""
 
@@ -161,6 +164,10 @@ class DeclaredWorld(VirtualWorld):
             return False
         self._waiting.append((sender, receiver, message))
         return True
+
+    def congested(self, sender: NodeId, receiver: NodeId) -> bool:
+        """Whether a fifo link has a backlog, which would only slow the checker down."""
+        return len(self._queues[sender, receiver]) >= _BACKLOG
 
     def release(self) -> None:
         """Retransmit the waiting messages whose receivers can be reached again."""

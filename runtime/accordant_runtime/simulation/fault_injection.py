@@ -146,7 +146,7 @@ class Mishaps:
         world = self._world
         around = [content for _, _, kind, _, content, _ in world.heap if kind in (DELIVER, REQUEST)]
         step = self._adversary.forge(around)
-        if step is None:
+        if step is None or world.congested(step.node, step.receiver):
             return
         world.counts["forged"] += 1
         node = world.nodes[step.node]

@@ -117,6 +117,10 @@ class VirtualWorld:
         """Whether a message that cannot reach its receiver waits; not on default links."""
         return False
 
+    def congested(self, sender: NodeId, receiver: NodeId) -> bool:
+        """Whether a link is so far behind that forging more messages on it is pointless."""
+        return False
+
     def release(self) -> None:
         """Learn that a node is up again, or that a partition is over."""
 
