@@ -179,7 +179,7 @@ def deadline_after(
             row += field
         rounds = tuple(map(names.again, effect.rounds))
         own = dict(zip(effect.rounds, rounds, strict=True))
-        same = all_equal(key, [rename(column, names.again, own) for column in row])
+        same = all_equal(tuple(key), tuple(rename(column, names.again, own) for column in row))
         these = exists_conjunction(rounds, (same, rename(effect.condition, names.again, own)))
         if effect.kind == "arm if idle":
             old = names.fresh("deadline", INT)

@@ -133,3 +133,5 @@ def _takes(
             return event == "recover"
         case system.Crashed():
             return event == "crash"
+        case system.Ticked():
+            return False

@@ -293,7 +293,8 @@ class _Frame:
 
     def _conditions(self) -> Iterator[Term]:
         templates = self._miner.templates
-        found = [c for c in self._instances(templates.conditions) if not isinstance(c, And | Truth)]
+        plain = (c for c in self._instances(templates.conditions) if not isinstance(c, And | Truth))
+        found: list[Term] = [*plain]
         found += self._instances(_without_integers(templates.conditions))
         stored = (t for t in (*templates.values, *templates.quantities) if t.origin == "stored")
         values = [t for t in self._instances(stored) if isinstance(t, Apply) and t.symbol.mutable]
@@ -450,7 +451,7 @@ def _of_all(member: Symbol, condition: Term) -> Term:
 def _sent(grant: Window, sender: Var, window: Window, by: Term) -> Term:
     """Return that `by` has sent the window's node a grant that ends no earlier than the window."""
     fields = {v: Var(f"field {v.name}", v.sort) for v in grant.variables}
-    names: dict[Term, Term] = {**fields, grant.node: window.node, sender: by}
+    names: dict[Term, Term] = dict([*fields.items(), (grant.node, window.node), (sender, by)])
     body = (
         *(replace(atom, names) for atom in grant.source),
         at_most(window.end, replace(grant.end, names)),

@@ -203,7 +203,7 @@ class _Finder:
     def _precedes(
         self, window: Window, heads: _Case, case: _Case, message: Sequence[Term], counted: bool
     ) -> None:
-        """Add the window of a step's message, and with `counted` those of a quorum's earlier ones."""
+        """Add the window of a step's message, and with `counted` those of earlier votes."""
         self._add(heads, case, window.use, message)
         for member, node, condition in _quorum_conditions(case):
             for each in self._cases(condition, True):
