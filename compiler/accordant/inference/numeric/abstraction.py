@@ -7,7 +7,7 @@ free choice of the step. This is a heuristic: lemmas are translated back, and pr
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Any, TypeVar, assert_never
 
@@ -43,7 +43,7 @@ from accordant.model.layout import (
 )
 from accordant.model.sorts import DeclaredSort, EnumSort, IntegerSort, OrderedSort, SetSort
 from accordant.model.substitute import bound_variables
-from accordant.model.system import Action, Axiom, Content, Model, Property, Ticked, Update
+from accordant.model.system import Action, Assertion, Axiom, Content, Model, Property, Ticked, Update
 from accordant.model.term import (
     BOOL,
     INT,
@@ -91,6 +91,7 @@ class Abstraction:
 
     def __init__(self, model: Model) -> None:
         self._model, self.classes = model, Classes(model)
+        self.on_links = model.positions is not None
         self._sorts: dict[Hashable, Sort] = {}
         self.counters: dict[Sort, OrderedSort] = {}
         self.least: dict[Sort, int] = {}
@@ -131,8 +132,11 @@ class Abstraction:
         except _Inexact:
             return None
 
-    def model(self, goals: Sequence[Term]) -> Model:
-        """Return the model without integers, with some translated formulas as its invariants."""
+    def model(self, goals: Sequence[Term], asserted: Collection[str] = ()) -> Model:
+        """Return the model without integers, with some translated formulas as its invariants.
+
+        It keeps the assertions with the names `asserted`, if they do not depend on arithmetic.
+        """
         model = self._model
         axioms = [
             structs.replace(axiom, formula=formula)
@@ -160,7 +164,10 @@ class Abstraction:
             ),
             axioms=tuple(axioms),
             initial=self._initial,
-            actions=self._actions,
+            actions=tuple(
+                structs.replace(a, assertions=tuple(x for x in a.assertions if x.name in asserted))
+                for a in self._actions
+            ),
             properties=tuple(Property("invariant", f"goal {i}", f) for i, f in enumerate(goals)),
             roles=tuple(map(self._role, model.roles)),
             ghosts=self._role(model.ghosts),
@@ -258,6 +265,16 @@ class Abstraction:
         except _Inexact:
             return None
         return Lemma(tuple(map(self._concrete_sort, lemma.sorts)), tuple(parts))
+
+    def bounded(self, lemma: Lemma) -> Lemma:
+        """Return a lemma that says of its counters that they are not below their least values."""
+        bounds = []
+        for number, sort in enumerate(lemma.sorts):
+            if sort in self.counters:
+                x, order = Var("x0", sort), self.counters[sort]
+                below = Word((x,), Apply(order.less, (x, Apply(order.zero, ()))), 0, "order")
+                bounds.append(Part(below, (number,), False))
+        return Lemma(lemma.sorts, (*lemma.parts, *bounds))
 
     def _word(self, word: Word) -> Word:
         names = Names(v.name for v in (*word.formals, *bound_variables(word.term)))
@@ -358,13 +375,21 @@ class _Translation:
             (*parameters.values(), *self._chosen.values()),
             conjunction((*kept.values(), *loose, *self._above)),
             updates,
-            (),
+            tuple(self._assertions(action)) if self._whole.on_links else (),
             action.span,
             assumption=among(action.assumption),
             sets=among(action.sets),
             fresh=(*action.fresh, *fresh),
             above=conjunction((among(action.above), *self._above)),
         )
+
+    def _assertions(self, action: Action) -> Iterator[Assertion]:
+        """Yield the assertions that translate exactly."""
+        for assertion in action.assertions:
+            own = _Translation(self._whole, self._owner)
+            formula = own._formula(lift_conditionals(assertion.formula))
+            if not own._chosen:
+                yield structs.replace(assertion, formula=formula)
 
     def _conjunct(self, part: Term) -> Term:
         found = self._formula(lift_conditionals(part))

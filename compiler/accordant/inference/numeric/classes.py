@@ -91,6 +91,8 @@ class Classes:
             self._owner, self._targets = action.name, frozenset(action.definitions)
             for formula in (action.guard, *(content.formula for content in action.contents)):
                 self._visit(formula)
+            for assertion in action.assertions if model.positions else ():  # see `Abstraction`
+                self._visit(assertion.formula)
             self._updates(action.updates)
         self.erased = {*map(self.find, self._computed)}
         self.least: dict[Hashable, int] = {}

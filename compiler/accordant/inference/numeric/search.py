@@ -133,18 +133,24 @@ class NumericSearch:
         ]
         weaker = ((lengths.formula(_unordered(claim.formula)), claim) for claim in dropped)
         goals = {goal: c for f, c in weaker if f and (goal := abstraction.formula(f)) is not None}
-        if self._goals.issuperset(goals.values()):
+        asserted = {c for c in houdini.dropped.keys() - houdini.false if isinstance(c, Assertion)}
+        if not abstraction.on_links:  # only the order on a link has no numeric candidates
+            asserted.clear()
+        if self._goals.issuperset((*goals.values(), *asserted)):
             return False
-        self._goals.update(goals.values())
-        abstract = abstraction.model([*goals])
+        self._goals.update(goals.values(), asserted)
+        abstract = abstraction.model([*goals], {claim.name for claim in asserted})
         argument = self._argument_of(abstract, self._deadline.remaining * 2 / 3)
         claims: dict[Claim, Claim] = dict(zip(abstract.properties, goals.values(), strict=True))
         before = len(houdini.hints)
         for claim in argument:
-            lemma = abstraction.concrete(claim) if isinstance(claim, Lemma) else None
-            if lemma is not None and self._templates.can_state(lemma := lengths.concrete(lemma)):
-                claims[claim] = lemma
-                houdini.hints += [lemma] * (lemma not in houdini.hints)
+            # Over the integers, `i < n implies sent M(i)` needs a lower bound.
+            forms = (claim, abstraction.bounded(claim)) if isinstance(claim, Lemma) else ()
+            for lemma in map(lengths.concrete, filter(None, map(abstraction.concrete, forms))):
+                if self._templates.can_state(lemma):
+                    claims[claim] = lemma
+                    houdini.hints += [lemma] * (lemma not in houdini.hints)
+                    break
         for claim in claims.keys() & argument.keys():
             houdini.supports[claims[claim]] = [claims[c] for c in argument[claim] if c in claims]
         return len(houdini.hints) > before
