@@ -276,6 +276,16 @@ class Abstraction:
                 bounds.append(Part(below, (number,), False))
         return Lemma(lemma.sorts, (*lemma.parts, *bounds))
 
+    def lower_bounds(self) -> Iterator[Lemma]:
+        """Yield what a counter takes for granted: no variable is below its least value."""
+        for symbol in self.symbols.values():
+            if symbol.kind == "variable" and symbol.result in self.counters:
+                order = self.counters[symbol.result]
+                row = tuple(Var(f"x{i}", sort) for i, sort in enumerate(symbol.arguments))
+                below = Apply(order.less, (Apply(symbol, row), Apply(order.zero, ())))
+                part = Part(Word(row, below, 0), tuple(range(len(row))), True)
+                yield Lemma(symbol.arguments, (part,))
+
     def _word(self, word: Word) -> Word:
         names = Names(v.name for v in (*word.formals, *bound_variables(word.term)))
         formals = tuple(Var(v.name, self._concrete_sort(v.sort)) for v in word.formals)

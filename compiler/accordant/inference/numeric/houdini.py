@@ -180,7 +180,7 @@ class Houdini(Ledger):
         """Prove an obligation, with few claims besides the `needed` ones."""
         if not task.inductive:
             return self._prove(task, (), self._thorough)
-        hinted = [c for c in (claim, *self.supports.get(claim, ())) if c not in self.dropped]
+        hinted = self._assumable((claim, *self.supports.get(claim, ())))
         if claim in self.supports and (
             self._prove(task, hinted, _QUICK) or self._insist(task, hinted)
         ):
@@ -190,10 +190,13 @@ class Houdini(Ledger):
             return True
         if self._search(task, needed, self._pool):
             return True
-        others = [c for c in (*needed, *self.hints) if c not in self.dropped]
+        others = self._assumable((*needed, *self.hints))
         if claim in self.supports and self._insist(task, others):
             return True
         return self._derive(claim, task, needed)
+
+    def _assumable(self, claims: Iterable[Claim]) -> list[Claim]:
+        return [c for c in claims if c not in self.dropped and not isinstance(c, Assertion)]
 
     def _search(self, task: Task, needed: Sequence[Claim], pool: Sequence[Claim]) -> bool:
         for given, strategies in self._attempts(task, needed, pool):

@@ -142,17 +142,28 @@ class NumericSearch:
         abstract = abstraction.model([*goals], {claim.name for claim in asserted})
         argument = self._argument_of(abstract, self._deadline.remaining * 2 / 3)
         claims: dict[Claim, Claim] = dict(zip(abstract.properties, goals.values(), strict=True))
+        for kept in (claim for claim in argument if isinstance(claim, Assertion)):
+            claims[kept] = next(claim for claim in asserted if claim.name == kept.name)
         before = len(houdini.hints)
-        for claim in argument:
-            # Over the integers, `i < n implies sent M(i)` needs a lower bound.
-            forms = (claim, abstraction.bounded(claim)) if isinstance(claim, Lemma) else ()
-            for lemma in map(lengths.concrete, filter(None, map(abstraction.concrete, forms))):
-                if self._templates.can_state(lemma):
-                    claims[claim] = lemma
-                    houdini.hints += [lemma] * (lemma not in houdini.hints)
-                    break
+
+        def hint(lemma: Lemma) -> Lemma | None:
+            found = abstraction.concrete(lemma)
+            if found is None or not self._templates.can_state(found := lengths.concrete(found)):
+                return None
+            houdini.hints += [found] * (found not in houdini.hints)
+            return found
+
+        bounds: list[Lemma] = []
+        for claim in (claim for claim in argument if isinstance(claim, Lemma)):
+            lemma = hint(claim)
+            # Over the integers, `i < n implies sent M(i)` needs lower bounds for `i` and for `n`.
+            if lemma is None and (lemma := hint(abstraction.bounded(claim))) is not None:
+                bounds = [*filter(None, map(hint, abstraction.lower_bounds()))]
+            if lemma is not None:
+                claims[claim] = lemma
         for claim in claims.keys() & argument.keys():
-            houdini.supports[claims[claim]] = [claims[c] for c in argument[claim] if c in claims]
+            used = (claims[other] for other in argument[claim] if other in claims)
+            houdini.supports[claims[claim]] = [*used, *bounds]
         return len(houdini.hints) > before
 
 

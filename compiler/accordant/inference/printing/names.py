@@ -11,6 +11,7 @@ from accordant.inference.printing.implications import Implication
 from accordant.model.clocks import is_clock
 from accordant.model.forms import transform
 from accordant.model.operations import length
+from accordant.model.pending import POSITIONS
 from accordant.model.term import (
     INT,
     ZERO,
@@ -64,7 +65,8 @@ def _details(term: Term) -> Iterator[str]:
     for child in children(term):
         yield from _details(child)
     if isinstance(term, Apply):
-        yield from (snake(x.sort.name) for x in reversed(term.arguments) if isinstance(x, Var))
+        sorts = (x.sort for x in reversed(term.arguments) if isinstance(x, Var))
+        yield from (snake(sort.name) for sort in sorts if sort != POSITIONS.sort)
 
 
 def _called(symbol: Symbol) -> str:
@@ -81,6 +83,8 @@ def _name(plain: Implication) -> str:
     subject = "_and_".join(subjects[:2]) or _noun(then)
     if not denied and (relation := _of_lists(then)):
         return "_".join(dict.fromkeys((*subjects[:1], *relation)))
+    if denied and not subjects and _copies(then):
+        return f"no_{subject}"
     match then:
         case AtMost() | Equal() if then.left.sort == INT:
             first, *rest = _comparison(then, denied)
@@ -184,12 +188,23 @@ def _is_sent(term: Term) -> bool:
     return any(symbol.kind == "sent" for symbol in symbols_of(term))
 
 
+def _copies(term: Term) -> list[Symbol]:
+    """Return the relations of the one or two pending copies that a formula is about."""
+    case = term.operands[0] if isinstance(term, Or) else term
+    parts = conjuncts(case.body) if isinstance(case, Quantified) else ()
+    return [p.symbol for p in parts if isinstance(p, Apply) and p.symbol.kind == "pending"]
+
+
 def _noun(term: Term) -> str:
     """Return what a formula is about: a message, a variable or a state, in a word or two."""
     inner = term.operand if isinstance(term, Not) else term
     if isinstance(inner, Equal) and isinstance(inner.right, Element):
         name = "new" if inner.right == _FRESH else snake(inner.right.name)
         return name if inner is term else "up" if name == "down" else f"not_{name}"
+    if len(copies := _copies(inner)) == 2:
+        first, second = (snake(symbol.declared) for symbol in copies)
+        ordered = POSITIONS.less in symbols_of(inner)
+        return f"{first}_before_{second}" if ordered else f"repeated_{first}"
     if isinstance(inner, Quantified) and isinstance(inner.body, Quantified):
         *_, last = children(inner.body.body)  # what holds of all members of a quorum
         return f"{snake(inner.variables[0].sort.name)}_{_noun(last)}"
