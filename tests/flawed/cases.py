@@ -145,6 +145,10 @@ CASES = (
     Case("money_transfer_credits_twice", "money_transfer", {"Branch": 2}, "nothing_is_created"),
     Case("pn_counter_one_total", "pn_counter", {"Replica": 2}, "exact_when_up_to_date"),
     Case("timed_lease_late_start", "timed_lease", {"Client": 2}, "one_holder"),
+    # Work has to pass the token in both directions, before random requests make all workers passive.
+    Case(
+        "safra_without_colours", "safra", {"Worker": 2}, "announced_only_when_terminated", rare=True
+    ),
     Case("lineage_missing_inputs", "lineage", {"Worker": 2}, "all_have_the_same"),
     # Of three nodes one lies: any two share one, which may be the liar.
     Case(

@@ -43,7 +43,16 @@ from accordant.model.layout import (
 )
 from accordant.model.sorts import DeclaredSort, EnumSort, IntegerSort, OrderedSort, SetSort
 from accordant.model.substitute import bound_variables
-from accordant.model.system import Action, Assertion, Axiom, Content, Model, Property, Ticked, Update
+from accordant.model.system import (
+    Action,
+    Assertion,
+    Axiom,
+    Content,
+    Model,
+    Property,
+    Ticked,
+    Update,
+)
 from accordant.model.term import (
     BOOL,
     INT,
