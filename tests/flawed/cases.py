@@ -145,7 +145,7 @@ CASES = (
     Case("money_transfer_credits_twice", "money_transfer", {"Branch": 2}, "nothing_is_created"),
     Case("pn_counter_one_total", "pn_counter", {"Replica": 2}, "exact_when_up_to_date"),
     Case("timed_lease_late_start", "timed_lease", {"Client": 2}, "one_holder"),
-    # Work has to pass the token in both directions, before random requests make all workers passive.
+    # Work has to cross the token in both directions before random requests make all passive.
     Case(
         "safra_without_colours", "safra", {"Worker": 2}, "announced_only_when_terminated", rare=True
     ),

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from itertools import product
 from pathlib import Path
+from random import Random
 
 import accordant
 import pytest
+from accordant.finite.evaluate import evaluate
 from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.pending import Links
+from accordant.inference.pending import Links, scoped
+from accordant.model.term import equivalence, forall
 
 from tests.compiling import model_of
+from tests.end_to_end.states import any_state, small_starts
 from tests.infer.test_round_trip import round_trip
 
 SPECS = Path(__file__).parent / "specs"
@@ -43,9 +48,23 @@ def test_printed_lemmas_keep_their_meaning() -> None:
     round_trip(CHANNELS)
 
 
-def test_money_in_flight_is_a_term_of_numeric_lemmas() -> None:
-    result = accordant.verify(SPECS / "payments.accord", jobs=1)
-    assert result.status == "proved"
+def test_atoms_keep_their_meaning_when_quantifiers_are_moved() -> None:
+    model, random = model_of(CHANNELS), Random(0)
+    states = [any_state(model, start, random) for start in [*small_starts(model, random, 2)] * 2]
+    words = [word for word in vocabulary(model) if Links(model).query(word.term)]
+    for word, state in product(words, states):
+        same = forall(word.formals, equivalence(word.term, scoped(word.term)))
+        assert evaluate(same, state, {}), word.term
+
+
+@pytest.mark.slow
+def test_an_assertion_about_sequence_numbers_is_proved(tmp_path: Path) -> None:
+    text = (SPECS / "numbered.accord").read_text("utf-8").partition("safety")[0]
+    text = text.replace(
+        "if number != consumed[peer]: gap := true", "assert number = consumed[peer]"
+    )
+    (tmp_path / "spec.accord").write_text(text, encoding="utf-8")
+    assert accordant.verify(tmp_path / "spec.accord").status == "proved"
 
 
 def test_a_cleanup_after_a_timeout_removes_a_file_that_is_then_committed() -> None:
@@ -55,7 +74,7 @@ def test_a_cleanup_after_a_timeout_removes_a_file_that_is_then_committed() -> No
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["lamport", "table_mended"])
+@pytest.mark.parametrize("name", ["lamport", "table_mended", "numbered", "payments"])
 def test_proved_from_safety_alone(name: str) -> None:
     assert accordant.verify(SPECS / f"{name}.accord").status == "proved"
 

@@ -196,12 +196,34 @@ role Receiver single never crashes:
     on Fill: items := [true]
     on Read when items[0]: pass
 """
+FILLED = """\
+invariant filled:
+    Sender.gone and len(Receiver.items) = 0
+        implies pending Fill and not pending Read before pending Fill
+invariant read_is_sent_by_go: pending Read implies Sender.gone
+"""
 
 
 @pytest.mark.parametrize(("network", "status"), [("fifo", "proved"), ("at most once", "refuted")])
 def test_a_guard_is_evaluated_only_for_the_first_message(
     network: str, status: str, tmp_path: Path
 ) -> None:
-    text = RAISES.format(network=network)
+    text = RAISES.format(network=network) + (FILLED if network == "fifo" else "")
+    (tmp_path / "spec.accord").write_text(text, encoding="utf-8")
+    assert accordant.verify(tmp_path / "spec.accord", jobs=1).status == status
+
+
+CONSERVED = """
+invariant positive: forall i: int: sent Pay(i, _, _, _) implies i > 0
+invariant conserved: sum(i for pending Pay(i, _, _, _)) + sum(b.balance for b: Branch) = funds
+"""
+
+
+@pytest.mark.parametrize(("forwarded", "status"), [("amount", "proved"), ("amount + 1", "refuted")])
+def test_a_sum_over_wide_rows_follows_each_step(
+    forwarded: str, status: str, tmp_path: Path
+) -> None:
+    text = (SPECS / "payments.accord").read_text("utf-8") + CONSERVED
+    text = text.replace("Pay(amount, note, false", f"Pay({forwarded}, note, false")
     (tmp_path / "spec.accord").write_text(text, encoding="utf-8")
     assert accordant.verify(tmp_path / "spec.accord", jobs=1).status == status
