@@ -219,7 +219,10 @@ invariant conserved: sum(i for pending Pay(i, _, _, _)) + sum(b.balance for b: B
 """
 
 
-@pytest.mark.parametrize(("forwarded", "status"), [("amount", "proved"), ("amount + 1", "refuted")])
+@pytest.mark.parametrize(
+    ("forwarded", "status"),
+    [("amount", "proved"), pytest.param("amount + 1", "refuted", marks=pytest.mark.slow)],
+)
 def test_a_sum_over_wide_rows_follows_each_step(
     forwarded: str, status: str, tmp_path: Path
 ) -> None:

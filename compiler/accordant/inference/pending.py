@@ -92,8 +92,8 @@ class Links:
         """
         for history, stand_in in self._stand_ins.items():
             row = tuple(Var(f"y{i}", sort) for i, sort in enumerate(stand_in.arguments))
-            amounts = (variable for variable in row if variable.sort == INT)
-            for weight, kept in product((ONE, *amounts), ((), row[1:2], row[:1], row[:2])):
+            weights: list[Term] = [ONE, *(variable for variable in row if variable.sort == INT)]
+            for weight, kept in product(weights, ((), row[1:2], row[:1], row[:2])):
                 free = tuple(variable for variable in row if variable not in kept)
                 yield self.term(Query("sum", (Pattern(history, row, free, TRUE, weight),)))
 
@@ -163,7 +163,7 @@ def scoped(term: Term) -> Term:
     """
     if not any(symbol.kind == "pending" for symbol in symbols_of(term)):
         return term
-    cases = []
+    cases: list[Term] = []
     for free, body in _cases(term):
         *rows, last = conjuncts(body)
         compared = negation_normal(lift_conditionals(last))

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import reduce
 from itertools import product
 from typing import Literal, TypeAlias, assert_never
 
@@ -157,8 +156,10 @@ class Query:
                 pairs = product(first, copies(self.second))
                 return disjunction(_both(a, b, _ahead(a, b)) for a, b in pairs)
             case "sum":
-                sums = (summation(c.free, ite(c.holds, c.weight, ZERO)) for c in first)
-                return reduce(lambda left, right: arithmetic("+", left, right), sums, ZERO)
+                total: Term = ZERO
+                for c in first:
+                    total = arithmetic("+", total, summation(c.free, ite(c.holds, c.weight, ZERO)))
+                return total
         assert_never(self.kind)
 
 
