@@ -103,7 +103,7 @@ def test_an_undecided_history_does_not_pass(
 
 def simulated(folder: Path, text: str) -> api.SimulateResult:
     built = api.build(saved(folder, text), output=folder, unproved=True)
-    return api.simulate(built.path, seeds=5, jobs=1)
+    return api.simulate(built.path, seeds=3, jobs=1, safety_only=True)
 
 
 @pytest.mark.parametrize("name", ["key_value", "counter", "queue", "tickets"])

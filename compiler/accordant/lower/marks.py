@@ -153,7 +153,10 @@ class Marks:
             added.append(checked.Property("safety", claim.name, body, claim.doc, claim.span))
         protocol = _rewritten(protocol, self._desugared)
         ghosts, properties = (*protocol.ghosts, *self.ghosts), (*protocol.properties, *added)
-        return replace(protocol, ghosts=ghosts, properties=properties)
+        # A set or map inside a row is a computed value, which needs the engines for integers.
+        nested = any(types.has_collection(f.type) for t in self.tables.values() for f in t.fields)
+        integers = protocol.integers or nested
+        return replace(protocol, ghosts=ghosts, properties=properties, integers=integers)
 
     # --- the ghosts ----------------------------------------------------------------------------
 

@@ -150,11 +150,12 @@ def _possible(possibility: Possibility | Eventuality) -> str:
 
 def _linearizable(claim: Linearizability) -> Iterator[str]:
     yield f"linearizable {claim.name}: {claim.object}{f' by {claim.by}' if claim.by else ''}"
-    yield from (line for update in claim.initial for line in _update(update, 4))
-    yield from (f"    {line}" for action in claim.operations for line in _action(action))
+    lines = [line for update in claim.initial for line in _update(update, 4)]
+    lines += (line for action in claim.operations for line in _action(action))
     for title, claimed in (("marks", claim.marks), ("lemma", claim.lemma)):
         if claimed is not None:
-            yield from _named(f"{title}:", claimed.formula, 4)
+            lines += _named(f"{title}:", claimed.formula, 4)
+    yield from (f"    {line}" for line in lines)
 
 
 def _scenario(scenario: Scenario) -> Iterator[str]:

@@ -247,9 +247,9 @@ class _Survey:
             if part is not None:
                 outcome = self._visits(part, begun, count, max(1, self._states // _WIDTH))
                 states += outcome.states
-                if trace := outcome.found and _violation(model, self._claim.name, outcome.found):
-                    walks, start = Walks(model, [scope]), trace.states[0]
-                    return walks.shortened(scope, start, trace.steps, self._claim.name)
+                if found := outcome.found and _violation(model, self._claim.name, outcome.found):
+                    walks, start = Walks(model, [scope]), found.states[0]
+                    return walks.shortened(scope, start, found.steps, self._claim.name)
         return _Outcome(states, reason=whole.reason)
 
     def _visits(self, model: Model, begun: Sequence[Structure], count: int, width: int) -> _Outcome:

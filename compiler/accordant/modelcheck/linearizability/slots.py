@@ -253,9 +253,9 @@ class _Slots:
     def _begin(self, action: Action, trigger: Requested, updates: dict[Symbol, Update]) -> Term:
         """Record a request; return the condition that there is a slot for it."""
         request, fields = self._requests[trigger.request], list(map(self._given, trigger.fields))
-        key, retry = self._key_of(request, fields, action.node), FALSE
-        if self._claim.by is not None:
-            retry = disjunction(self._has_key(slot, request, key) for slot in self._slots)
+        key = self._key_of(request, fields, action.node)
+        same = (self._has_key(slot, request, key) for slot in self._slots)
+        retry = FALSE if self._claim.by is None else disjunction(same)
         for slot in self._slots:
             previous = self._used(slot - 1) if slot else TRUE
             new = conjunction((negation(retry), previous, negation(self._used(slot))))
@@ -313,7 +313,7 @@ class _Slots:
             if pair[0] is pair[1] and not pair[0].rounds:
                 continue
             one, other = map(self._renamed, pair)
-            alike = FALSE
+            alike: Term = FALSE
             if one.name == other.name:
                 alike = conjunction(map(self._equal, one.fields, other.fields))
             both = (one.condition, other.condition, self._equal(key(one), key(other)))
