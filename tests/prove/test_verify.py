@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from accordant.cache import Cache
+from accordant.deadline import OutOfTime
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
 from accordant.prove.solve import solve as solve_
@@ -363,3 +364,13 @@ safety same: forall n: Node: n.last[true] = n.last[false]
 """
     )
     assert statuses(report) == {"same": "refuted"}
+
+
+def test_a_phase_that_overruns_the_limit_loses_no_answered_obligation(monkeypatch) -> None:
+    def overrun(*_):
+        raise OutOfTime
+
+    monkeypatch.setattr("accordant.prove.verify._Verification._derive", overrun)
+    report = report_on((Path(__file__).parents[1] / "clocks/specs/lease.accord").read_text())
+    assert report.status == "unknown"
+    assert {type(result.verdict) for result in report.obligations} == {Proved, Unknown}

@@ -133,13 +133,13 @@ def verify(
     if model.linearizabilities and chosen.objects:
         return with_objects(model, chosen, progress, tell, verify)
     chosen = replace(chosen, timeout=min(chosen.timeout, time_left()))
-    answered: list[ObligationResult] = []
+    answered: dict[tuple[str, str, str | None], ObligationResult] = {}
 
     def work(progress: Progress, tell: Callable[[Result], None]) -> Report:
-        return _Verification(model, chosen, progress, tell).report(answered)
+        return _Verification(model, chosen, progress, tell, answered).report()
 
     report = report_in_time(model, chosen.timeout, chosen.only, progress, tell, work)
-    return structs.replace(report, obligations=report.obligations or tuple(answered))
+    return structs.replace(report, obligations=report.obligations or tuple(answered.values()))
 
 
 class _Verification:
@@ -149,8 +149,11 @@ class _Verification:
         options: VerifyOptions,
         progress: Progress,
         tell: Callable[[Result], None],
+        answered: dict[tuple[str, str, str | None], ObligationResult],
     ) -> None:
+        """`answered` follows the verdicts on obligations, in case a phase overruns the limit."""
         self.model = model
+        self.answered = answered
         self.options = options
         self.progress = progress
         self.tell = tell
@@ -203,8 +206,8 @@ class _Verification:
         """The seconds that are left."""
         return max(0.0, self.options.timeout - (time.monotonic() - self.start))
 
-    def report(self, answered: list[ObligationResult]) -> Report:
-        """Decide everything. `answered` gets the obligations, in case a later phase overruns."""
+    def report(self) -> Report:
+        """Decide everything."""
         facts = tuple(fact for fact in self.facts if self._told(fact))
         for fact in facts:
             self.tell(fact)
@@ -214,7 +217,8 @@ class _Verification:
         named = [covered is None or self._selected(r, covered) for r in results]
         answers = [answer for answer, kept in zip(answers, named, strict=True) if kept]
         results = [result for result, kept in zip(results, named, strict=True) if kept]
-        answered += results
+        self.answered.clear()
+        self.answered.update(zip((_key(answer.task) for answer in answers), results, strict=True))
         properties = self._properties(leaning, results, covered)
         findings = self._findings(results, covered)
         proved = all(isinstance(result.verdict, Proved) for result in results)
@@ -304,7 +308,9 @@ class _Verification:
             )
             if not tasks:
                 return answers, results
-            found = self._solve(replace(self.work, tasks=tasks))
+            for task in tasks:
+                self._note(task, Unknown("out of time"), 0.0)
+            found = self._solve(replace(self.work, tasks=tasks), noted=True)
             results += self._results(found)
             answers += found
             self._show_without_lemmas(answers, results)
@@ -342,12 +348,19 @@ class _Verification:
         plain = work_of(self.model, self.axioms, lemmas=False)
         return {_key(task): task for task in plain.tasks}
 
-    def _solve(self, work: Obligations, effort: Effort = "glance") -> list[Answer]:
+    def _note(self, task: Task, verdict: Verdict, seconds: float) -> None:
+        self.answered[_key(task)] = ObligationResult(task.obligation, verdict, seconds)
+
+    def _solve(
+        self, work: Obligations, effort: Effort = "glance", *, noted: bool = False
+    ) -> list[Answer]:
         done = 0
 
         def count(answer: Answer) -> None:
             nonlocal done
             done += 1
+            if noted:
+                self._note(answer.task, _settled(answer), answer.seconds)
             self.progress(done, len(work.tasks), answer.obligation.name)
 
         return solve(
@@ -403,6 +416,7 @@ class _Verification:
             refuted = self._counterexample(answer, seconds)
             if refuted is not None:
                 found[i] = refuted
+                self._note(answer.task, refuted, answer.seconds)
             elif seconds is not None:
                 return
 
@@ -413,7 +427,7 @@ class _Verification:
         ]
         if hard and self.left > 0:
             tasks = tuple(answers[i].task for i in hard)
-            again = self._solve(replace(self.work, tasks=tasks), effort)
+            again = self._solve(replace(self.work, tasks=tasks), effort, noted=True)
             for i, answer in zip(hard, again, strict=True):
                 answers[i] = answer
 
