@@ -139,6 +139,7 @@ CASES = (
         "logless_reconfiguration",
         {"Node": 3},
         "one_primary_per_term",
+        rare=True,  # two particular removals, and two elections in the same term after them
     ),
     Case("causal_broadcast_fifo", "causal_broadcast", {"Node": 3}, "causal_order"),
     Case("vector_clocks_one_ahead", "vector_clocks", {"Node": 3}, "causal_order"),
