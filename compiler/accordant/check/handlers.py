@@ -11,7 +11,7 @@ from accordant.check.choices import check_choices
 from accordant.check.expressions import Expressions
 from accordant.check.extremes import check_extremes
 from accordant.check.failure import ERROR
-from accordant.check.loops import resolve_loops
+from accordant.check.loops import check_timers, resolve_loops
 from accordant.check.mentions import mentions
 from accordant.check.mode import Mode
 from accordant.check.neighbours import check_handler_counting
@@ -110,6 +110,8 @@ class _HandlerCheck:
         body = Statements(self.symbols, self.type, code, reply_to, event=event).block(node.body)
         check_choices(guard, body, self.symbols.diagnostics)
         check_extremes(guard, body, self.symbols.diagnostics)
+        if self.symbols.declarations.protocol.clocks:
+            check_timers(body, self.symbols.diagnostics)
         body = resolve_loops(body, code.scope, self.symbols.diagnostics)
         check_handler_counting(guard, body, self.symbols.diagnostics)
         if event is None:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import combinations
+from itertools import combinations, product
 from typing import TypeAlias, assert_never
 
 from msgspec.structs import replace
@@ -203,6 +203,34 @@ def _no_history(loop: checked.For, diagnostics: Diagnostics) -> None:
                         part.span,
                         "iterations run in parallel: read the deadline before the loop",
                     )
+
+
+def check_timers(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> None:
+    """Report loops in which one iteration may arm a timer that another disarms.
+
+    The result depends on their order, and with clocks a proof relies on it.
+    """
+    for loop in walk.all_statements(body):
+        if not isinstance(loop, checked.For):
+            continue
+        names, inner = _names(loop), tuple(walk.all_statements(loop.body))
+        arms = (statement for statement in inner if isinstance(statement, checked.Arm))
+        disarms = (statement for statement in inner if isinstance(statement, checked.Disarm))
+        for arm, disarm in product(arms, disarms):
+            if arm.timer != disarm.timer:
+                continue
+            pairs = zip(arm.arguments, disarm.arguments, strict=False)
+            if names is None or not names <= _key_names(tuple(a for a, b in pairs if a == b)):
+                _report(
+                    diagnostics,
+                    f"one iteration of this loop may arm the `{arm.timer.name}` that another "
+                    "disarms",
+                    arm.span,
+                    "iterations run in parallel: disarm in one loop and arm in the next, or make "
+                    "the loop variables the timer's fields",
+                    Label(disarm.span, "disarmed here"),
+                )
+                return
 
 
 def _names(loop: checked.For) -> frozenset[int] | None:
