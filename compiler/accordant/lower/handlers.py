@@ -65,6 +65,7 @@ from accordant.model.term import (
     Term,
     Var,
     conjunction,
+    conjuncts,
     disjunction,
     equal,
     exists,
@@ -146,8 +147,9 @@ class HandlerScope(StepScope):
                 self.decide(implication(path, holds), condition.span)
             case checked.Assume(condition=condition):
                 assumed = implication(path, self.formula(condition))
+                tested = set(conjuncts(conjunction(self.guard)))  # code still looks at these
                 self.decide(assumed, condition.span)
-                self.assumptions.append(assumed)
+                self.assumptions += (part for part in conjuncts(assumed) if part not in tested)
             case checked.Assert(condition=condition, span=span):
                 asserted = implication(path, self.formula(condition))
                 self._oblige()

@@ -12,8 +12,8 @@ receipt. On `at most once` links, equal messages have different rows and any one
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from functools import cache, partial
 from typing import Any, Final, TypeVar, get_args
 
@@ -21,14 +21,14 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from accordant.check import checked
-from accordant.diagnostics import Span
+from accordant.diagnostics import Code, Diagnostic, Span, SpecError
 from accordant.lower.axioms import order_axioms
 from accordant.lower.expressions import Scope
 from accordant.lower.links_formulas import receiver_sort
 from accordant.lower.links_sends import Send, Sends
 from accordant.lower.recall import earlier
 from accordant.lower.storage import Storage
-from accordant.model.forms import Names, rename, transform
+from accordant.model.forms import Names, rebuild, rename, transform
 from accordant.model.layout import Leaf
 from accordant.model.links import LinkLayout, Pending
 from accordant.model.pending import (
@@ -42,12 +42,27 @@ from accordant.model.pending import (
     sent_earlier,
 )
 from accordant.model.substitute import bound_variables, exists_conjunction
-from accordant.model.system import Action, Model, Received, Update
+from accordant.model.system import (
+    Action,
+    Assertion,
+    Eventuality,
+    Model,
+    Possibility,
+    Property,
+    Received,
+    Scenario,
+    Update,
+)
 from accordant.model.term import (
     BOOL,
     FALSE,
     TRUE,
+    And,
     Apply,
+    Implies,
+    Not,
+    Or,
+    Quantified,
     Term,
     Var,
     conjunction,
@@ -63,6 +78,20 @@ from accordant.model.term import (
 
 _Node = TypeVar("_Node")
 _TERMS: Final = get_args(Term)
+
+_POLARITY: Final[Mapping[tuple[type, str], bool]] = {
+    (Property, "formula"): True,
+    (Assertion, "formula"): True,
+    (Possibility, "formula"): True,
+    (Eventuality, "before"): False,
+    (Eventuality, "after"): True,
+    (Scenario, "expectation"): True,
+}
+"""The formulas of claims, and whether a claim gets harder as the formula gets stronger.
+
+A claim has to hold in every order of a loop over a set, so each `before` in it takes the harder of
+its two readings (see `Query`). Other formulas have no safe reading.
+"""
 
 
 def with_links(storage: Storage, protocol: checked.Protocol, model: Model) -> Model:
@@ -109,7 +138,7 @@ def _declared(network: checked.Network, message: checked.Message) -> Span:
     return network.span if inherits else message.span
 
 
-@dataclass(frozen=True, slots=True)
+@dataclasses.dataclass(frozen=True, slots=True)
 class _Receipt:
     """Where `chosen` holds, the step consumes the copy `row` of `pending`."""
 
@@ -319,15 +348,20 @@ def _is_absurd(formula: Term) -> bool:
 # --- placeholders ------------------------------------------------------------------------------
 
 
-def _mapped(node: _Node, change: Callable[[Term], Term]) -> _Node:
-    """Return any part of a model with a change made to each of its terms."""
+def _mapped(
+    node: _Node, change: Callable[[Term, bool | None], Term], positive: bool | None = None
+) -> _Node:
+    """Return any part of a model with a change made to each term, given its `_POLARITY`."""
     found: Any = node
     if isinstance(found, _TERMS):
-        found = change(found)
+        found = change(found, positive)
     elif isinstance(found, tuple):
         found = tuple(_mapped(part, change) for part in found)
     elif isinstance(found, Struct):
-        fields = {name: _mapped(getattr(found, name), change) for name in found.__struct_fields__}
+        fields = {
+            name: _mapped(getattr(found, name), change, _POLARITY.get((type(found), name)))
+            for name in found.__struct_fields__
+        }
         found = replace(found, **fields)
     result: _Node = found
     return result
@@ -337,7 +371,7 @@ def _names(node: Action | Model) -> Names:
     """Return a supply of names that are not in use."""
     names = Names()
 
-    def note(term: Term) -> Term:
+    def note(term: Term, _: bool | None) -> Term:
         names.avoid(free_variables(term) | bound_variables(term))
         return term
 
@@ -359,19 +393,42 @@ def _expanded(
         return in_flight(earlier(scope, pending, True), row)
 
     @cache  # a conjunct of the guard must stay equal to itself in the other fields of an action
-    def answer(atom: Apply) -> Term:
+    def answer(atom: Apply, positive: bool | None = None) -> Term:
         placeholder = storage.placeholders.get(atom.symbol)
         if placeholder is None:
             return atom
         query = placeholder.query
+        if query.is_open(relations):
+            if positive is None:
+                raise _open_order(placeholder.span)
+            query = dataclasses.replace(query, certainly=positive)
         names.avoid(query.variables)
         found = query.term(relations, names, old if placeholder.old else views(placeholder.records))
         given = dict(zip(query.variables, atom.arguments, strict=True))
         return change(rename(found, names.again, given))
 
-    def change(term: Term) -> Term:
-        return (
-            term if symbols_of(term).isdisjoint(storage.placeholders) else transform(term, answer)
-        )
+    def change(term: Term, positive: bool | None = None) -> Term:
+        if symbols_of(term).isdisjoint(storage.placeholders):
+            return term
+        match term if positive is not None else None:
+            case Not(operand=operand):
+                return negation(change(operand, not positive))
+            case Implies(left=left, right=right):
+                return implication(change(left, not positive), change(right, positive))
+            case And() | Or() | Quantified():
+                return rebuild(term, partial(change, positive=positive))
+            case Apply(symbol=symbol, arguments=arguments):
+                return answer(Apply(symbol, tuple(map(change, arguments))), positive)
+            case _:
+                return transform(term, answer)
 
     return _mapped(node, change) if storage.placeholders else node
+
+
+def _open_order(span: Span) -> SpecError:
+    message = "a loop over a set sends these messages, so their order is unspecified"
+    help_ = (
+        "loop over a list; or use this `before` only in a property or an `assert`, outside `iff`, "
+        "conditional expressions and aggregates"
+    )
+    return SpecError((Diagnostic(Code.BAD_LINKS, message, span, help_),))

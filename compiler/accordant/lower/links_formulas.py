@@ -45,7 +45,7 @@ def lower_pending(
         known, variables = scope.storage.placeholders, query.variables
         sorts, result = tuple(v.sort for v in variables), INT if query.kind == "sum" else BOOL
         symbol = Symbol(f"pending query {len(known)}", sorts, result, mutable=True)
-        known[symbol] = Placeholder(query, event.old, sends)
+        known[symbol] = Placeholder(query, event.old, sends, node.span)
         return Apply(symbol, variables)
 
     if isinstance(node, checked.Pending):

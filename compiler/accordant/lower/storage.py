@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from accordant.check import checked, types
 from accordant.check.suggestions import snake_case
+from accordant.diagnostics import Span
 from accordant.lower.shapes import Shapes, has_set_sort
 from accordant.model.layout import (
     FieldLayout,
@@ -146,6 +147,7 @@ class Placeholder:
     query: Query
     old: bool
     records: int
+    span: Span
 
 
 @dataclass(frozen=True, slots=True)

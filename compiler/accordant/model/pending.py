@@ -74,8 +74,19 @@ def same_loop(one: Pending, other: Pending) -> bool:
     return bool(one.loops and other.loops) and one.loops[0].name == other.loops[0].name
 
 
-def sent_earlier(one: Pending, first: Row, other: Pending, second: Row) -> Term:
-    """Return the formula that one run of a loop certainly sends `first` before `second`."""
+def order_is_open(one: Pending, other: Pending) -> bool:
+    """Whether one run of a loop over a set can add copies to both relations."""
+    pairs = zip(one.loops, other.loops, strict=False)
+    return any(a.name == b.name and not a.ordered for a, b in pairs)
+
+
+def sent_earlier(
+    one: Pending, first: Row, other: Pending, second: Row, certainly: bool = True
+) -> Term:
+    """Return the formula that one run of a loop sends `first` before `second`.
+
+    That is so in every order of the iterations over a set if `certainly`, and else in some order.
+    """
     found: Term = Truth(one.statement < other.statement)
     common = [(a, b) for a, b in zip(one.loops, other.loops, strict=False) if a.name == b.name]
     for mine, theirs in reversed(common):
@@ -83,6 +94,8 @@ def sent_earlier(one: Pending, first: Row, other: Pending, second: Row) -> Term:
         found = conjunction((same_row(left, right), found))
         if mine.ordered:
             found = disjunction((negation(at_most(right[0], left[0])), found))
+        elif not certainly:
+            found = disjunction((negation(same_row(left, right)), found))
     return found
 
 
@@ -120,11 +133,15 @@ class Query:
 
     Is there `some` copy; are there two (`twice`); is one `ahead` of a copy that matches `second`,
     which has the same sender and receiver; what is the `sum` of their weights?
+
+    The order of a loop over a set is not in the state. Of two copies from different iterations,
+    each may be ahead of the other, and neither is `certainly`.
     """
 
     kind: Literal["some", "twice", "ahead", "sum"]
     first: tuple[Pattern, ...]
     second: tuple[Pattern, ...] = ()
+    certainly: bool = False
 
     @property
     def variables(self) -> tuple[Var, ...]:
@@ -134,6 +151,14 @@ class Query:
             terms = (*one.row, one.condition, one.weight)
             found |= set[Var]().union(*map(free_variables, terms)).difference(one.free)
         return tuple(sorted(found, key=lambda variable: variable.name))
+
+    def is_open(self, relations: Sequence[Pending]) -> bool:
+        """Whether the answer may depend on the order of a loop over a set."""
+        first, second = (
+            [one for one in relations if any(one.history == p.history for p in patterns)]
+            for patterns in (self.first, self.second)
+        )
+        return any(order_is_open(*pair) for pair in product(first, second))
 
     def term(self, relations: Sequence[Pending], names: Names, view: View = in_flight) -> Term:
         """Return the answer. `names` must not make the names of `variables`."""
@@ -154,7 +179,7 @@ class Query:
                 )
             case "ahead":
                 pairs = product(first, copies(self.second))
-                return disjunction(_both(a, b, _ahead(a, b)) for a, b in pairs)
+                return disjunction(_both(a, b, _ahead(a, b, self.certainly)) for a, b in pairs)
             case "sum":
                 total: Term = ZERO
                 for c in first:
@@ -188,9 +213,9 @@ def _both(one: _Copy, other: _Copy, condition: Term) -> Term:
     return exists_conjunction((*one.free, *other.free), (one.holds, other.holds, condition))
 
 
-def _ahead(one: _Copy, other: _Copy) -> Term:
+def _ahead(one: _Copy, other: _Copy, certainly: bool) -> Term:
     left, right = one.row[one.pending.position], other.row[other.pending.position]
     if not same_loop(one.pending, other.pending):
         return earlier_position(left, right)
-    within = sent_earlier(one.pending, one.row, other.pending, other.row)
+    within = sent_earlier(one.pending, one.row, other.pending, other.row, certainly)
     return disjunction((earlier_position(left, right), conjunction((equal(left, right), within))))
