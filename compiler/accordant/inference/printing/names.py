@@ -79,7 +79,7 @@ def _name(plain: Implication) -> str:
     then = negation(plain.then[0]) if denied else plain.then[0]
     subjects = [*dict.fromkeys(_noun(term) for term in plain.given if _changes(term))]
     if isinstance(then, AtMost) and all(map(_has_clock, children(then))):
-        return _ends_before(then, [noun for noun in subjects if noun != "now"] or ["lease"])
+        return _ends_before(then, plain.given)
     subject = "_and_".join(subjects[:2]) or _noun(then)
     if not denied and (relation := _of_lists(then)):
         return "_".join(dict.fromkeys((*subjects[:1], *relation)))
@@ -170,14 +170,16 @@ def _has_clock(term: Term) -> bool:
     return any(map(is_clock, subterms(term)))
 
 
-def _ends_before(comparison: AtMost, subjects: list[str]) -> str:
+def _ends_before(comparison: AtMost, given: tuple[Term, ...]) -> str:
     """Name a comparison of two remaining times after its variables, or else after what is given."""
-    sides = (transform(t, lambda a: ZERO if is_clock(a) else a) for t in children(comparison))
-    first, second = (
-        _amount(side) if _changes(side) else subject
-        for side, subject in zip(sides, (subjects[0], subjects[-1]), strict=True)
-    )
-    return f"{first}_ends_before_{second}"
+    names = []
+    for side in children(comparison):
+        end = transform(side, lambda atom: ZERO if is_clock(atom) else atom)
+        sources = (
+            a for a in given if isinstance(a, Apply) and free_variables(end) & {*a.arguments}
+        )
+        names.append(_amount(end) if _changes(end) else next(map(_noun, sources), "lease"))
+    return "_ends_before_".join(names)
 
 
 def _changes(term: Term) -> bool:
