@@ -521,7 +521,7 @@ class Phrases:
         others = {v for a in atom.arguments[:first] for v in free_variables(a)}
         if first == len(atom.arguments) or atom.symbol in self._stages:
             return None
-        if set(content) != bound or others & bound:
+        if set(content) != bound or others & bound or atom.symbol not in self._atoms:
             return None
         given = {**names, **dict.fromkeys(bound, ANY)}
         text = self._atoms[atom.symbol]([self._value(a, given) for a in atom.arguments], True)
