@@ -57,3 +57,31 @@ def test_a_guard_refuses_a_message_even_if_an_assumption_repeats_it() -> None:
     text = sends("fifo", "both(y)\nboth(x)").replace("x: pass", "x: assume key = x")
     model = model_of(text)
     assert list(deliveries(model, start(model))) == ["Ay By! Ax Bx "]
+
+
+NAMES = """\
+protocol Names
+network fifo
+clocks drift 0
+request Go
+message {message}
+role {role}:
+    M: bool
+    timer t
+    on start when M: pass
+    on timeout t when M: pass
+    on {message} from peer when M and peer = self: M := false
+    on request Go:
+        M := true
+        arm t
+        send {message} to self
+"""
+
+
+@pytest.mark.parametrize(
+    ("role", "message"), [("Node", "start"), ("Node", "timeout_t"), ("pending", "M")]
+)
+def test_names_in_a_spec_do_not_collide_with_those_of_links(role: str, message: str) -> None:
+    model = model_of(NAMES.format(role=role, message=message))
+    assert len({action.name for action in model.actions if action.skips}) == 3
+    assert len({symbol.name for symbol in model.symbols}) == len(model.symbols)

@@ -124,6 +124,8 @@ class Sends:
             fields = history.symbol.arguments[1 + (history.receiver is not None) :]
             sorts = (history.sender, target, *fields, POSITIONS.sort, *(v.sort for v in extra))
             name, loops = "pending" + history.symbol.name.removeprefix("sent"), list[SendingLoop]()
+            if any(role.name == "pending" for role in self._storage.roles):
+                name = f"message {name}"  # `pending.M` may be a variable of that role
             if shares or extra:
                 name += f" of {self._action.name} {number + 1}"
                 place = [*given, None, *extra].index

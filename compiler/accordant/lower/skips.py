@@ -60,11 +60,15 @@ def skip_actions(
             continue  # a handler that takes the event whatever the state is
         scope.now[place] = Scalar(Element("Up", present.term.sort))
         yield _skip(scope, protocol, role, f"skip_{event}", trigger, (due,), blocked)
+    taken = {"skip_start", "skip_recover", *(f"skip_timeout_{t.name}" for t in role.timers)}
     for message in protocol.messages:
         for channel in message.channels if message.order != "any" else ():
             if channel.receiver == role.type:
                 origin = Sort(channel.sender.name)
                 if skip := _skip_message(storage, protocol, role, message, origin, handled):
+                    while skip.handler in taken:  # a message may be called `start`
+                        skip = replace(skip, name=f"{skip.name}_", handler=f"{skip.handler}_")
+                    taken.add(skip.handler)
                     yield skip
 
 
