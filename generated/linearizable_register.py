@@ -31,9 +31,9 @@ PROTOCOL: Final = "LinearizableRegister"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/linearizable_register.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
-SPEC_SHA256: Final = "46ca33fbfeeb6b09257a2e49e9c79ee221ef9a322692013900978cf5197fc9a9"
+SPEC_SHA256: Final = "d1023fef2450063bd0a3e5a8d7a5968a1b53b4a5679627b6312bd105d8a6364d"
 # Identifies the same spec in the data, traces and handshakes of older modules.
-LEGACY_SHA256: Final = "cabb53f7bfda1b732055299724d1ea7099a2b49a293ed1237bdae1298f28257a"
+LEGACY_SHA256: Final = "10118052d76dda675e2d1db987ce9c76243db164ff5bc54ab7a2fced699d4541"
 PROVED: Final = True
 
 NodeId: TypeAlias = str
@@ -721,19 +721,15 @@ class Client:
         if self.state is not ClientState.IDLE:
             return None
         next = Number(self.number.number + 1)
-        choices = sorted(frozenset(self.cluster.backup), key=repr)
-        if not choices:
-            return None
-        backup = choices[0]
         self.number = next
         self.state = ClientState.READING
         return [
             persist(Write("number", (), self.number), Write("state", (), self.state)),
-            Send(backup, Get(self.number)),
+            *broadcast(self.cluster.backup, Get(self.number)),
             Arm(RetryTimer(), 100, 200),
         ]
 
-    # linearizable_register.accord:139  on Done(n) when n = number:
+    # linearizable_register.accord:138  on Done(n) when n = number:
     def on_done(self, message: Done, sender: NodeId) -> Effects | None:
         """On the message Done, in the state Writing."""
         if self.state is not ClientState.WRITING:
@@ -749,7 +745,7 @@ class Client:
             Tell(Written()),
         ]
 
-    # linearizable_register.accord:145  on timeout retry when value is some new:
+    # linearizable_register.accord:144  on timeout retry when value is some new:
     def on_timeout_retry_writing(self, timer: RetryTimer) -> Effects | None:
         """When the timer retry has run out, in the state Writing."""
         if self.state is not ClientState.WRITING:
@@ -759,7 +755,7 @@ class Client:
             return None
         return [Send(self.cluster.primary[0], Put(self.number, new)), Arm(RetryTimer(), 100, 200)]
 
-    # linearizable_register.accord:150  on Got(n, found) when n = number:
+    # linearizable_register.accord:149  on Got(n, found) when n = number:
     def on_got(self, message: Got, sender: NodeId) -> Effects | None:
         """On the message Got, in the state Reading."""
         if self.state is not ClientState.READING:
@@ -771,14 +767,14 @@ class Client:
         self.state = ClientState.IDLE
         return [persist(Write("state", (), self.state)), Disarm(RetryTimer()), Tell(Found(found))]
 
-    # linearizable_register.accord:155  on timeout retry:
+    # linearizable_register.accord:154  on timeout retry:
     def on_timeout_retry_reading(self, timer: RetryTimer) -> Effects | None:
         """When the timer retry has run out, in the state Reading."""
         if self.state is not ClientState.READING:
             return None
         return [*broadcast(self.cluster.backup, Get(self.number)), Arm(RetryTimer(), 100, 200)]
 
-    # linearizable_register.accord:159  on recover: arm retry
+    # linearizable_register.accord:158  on recover: arm retry
     def on_recover(self) -> Effects | None:
         """After a crash."""
         return [Arm(RetryTimer(), 100, 200)]

@@ -54,7 +54,8 @@ def test_a_flawed_spec_is_caught(case: Case, tmp_path: Path) -> None:
     assert found is not None, f"{case.name} was not caught in {SEEDS} seeds"
     model = compiled(case.path).model
     assert found.violation.kind == "property"
-    assert found.violation.name in {p.name for p in model.properties if p.kind == "safety"}
+    safety = {p.name for p in model.properties if p.kind == "safety"}
+    assert found.violation.name in safety.union(claim.name for claim in model.linearizabilities)
 
     # What was shrunk from it breaks the same property, in its last step.
     reproduced = reproduce(plan, found.seed)

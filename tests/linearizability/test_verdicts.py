@@ -178,7 +178,7 @@ def test_abd_needs_its_write_back(proofs: Path) -> None:
     ("name", "old", "new", "said"),
     [
         ("key_value", "durable done", "done", "second, different answer"),
-        ("counter", "Increase(amount: int) at most once", "Increase(amount: int)", "Added"),
+        ("counter", "Increase(amount: int) at most once", "Increase(amount: int)", "Count("),
         ("queue", "output Dequeued(items[0])\n        items := items[1:]\n\n    on",
          "output Dequeued(items[-1])\n        items := items[:-1]\n\n    on", "Dequeue ->"),
         ("tickets", "        if id not in holders:\n", "        if true:\n", "Seen("),
