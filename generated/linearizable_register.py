@@ -25,15 +25,15 @@ from __future__ import annotations
 import enum
 from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import ClassVar, Final, NamedTuple, Never, TypeAlias, cast
+from typing import ClassVar, Final, Never, TypeAlias, cast
 
 PROTOCOL: Final = "LinearizableRegister"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/linearizable_register.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
-SPEC_SHA256: Final = "d1023fef2450063bd0a3e5a8d7a5968a1b53b4a5679627b6312bd105d8a6364d"
+SPEC_SHA256: Final = "1279e6978a15c6a351dd5e4b5e9328cc2c1d5e380601d18f7355bffb1d197656"
 # Identifies the same spec in the data, traces and handshakes of older modules.
-LEGACY_SHA256: Final = "10118052d76dda675e2d1db987ce9c76243db164ff5bc54ab7a2fced699d4541"
+LEGACY_SHA256: Final = "908d520de9f4261f584027a9405626b62daecc25ffcd25acb1bf9a0e6ac39fb4"
 PROVED: Final = True
 
 NodeId: TypeAlias = str
@@ -179,25 +179,14 @@ ClientId: TypeAlias = NodeId
 # linearizable_register.accord:19  opaque Value
 Value: TypeAlias = Hashable
 
+# linearizable_register.accord:20  counter Version
+Version: TypeAlias = int
+VERSION_ZERO: Final[Version] = 0
 
-# linearizable_register.accord:20  ordered Version
-class Version(NamedTuple):
-    """The values of Version in order."""
-
-    number: int
-
-
-VERSION_ZERO: Final = Version(0)
-
-
-# linearizable_register.accord:21  ordered Number
-class Number(NamedTuple):
-    """Numbers the operations of one client."""
-
-    number: int
-
-
-NUMBER_ZERO: Final = Number(0)
+# linearizable_register.accord:21  counter Number
+# Numbers the operations of one client.
+Number: TypeAlias = int
+NUMBER_ZERO: Final[Number] = 0
 
 
 class ClientState(enum.Enum):
@@ -321,7 +310,7 @@ class ResendTimer:
     """The Primary timer resend."""
 
 
-# linearizable_register.accord:119  timer retry after 100 to 200
+# linearizable_register.accord:118  timer retry after 100 to 200
 @dataclass(frozen=True, slots=True)
 class RetryTimer:
     """The Client timer retry."""
@@ -440,8 +429,7 @@ class Primary:
             return None
         if self.writing is not None:
             return None
-        next = Version(self.version.number + 1)
-        self.version = next
+        self.version = self.version + 1
         self.writing = (client, number, value)
         return [
             persist(Write("version", (), self.version), Write("writing", (), self.writing)),
@@ -449,7 +437,7 @@ class Primary:
             Arm(ResendTimer(), 50, 100),
         ]
 
-    # linearizable_register.accord:66  on Put(number, _) from client when number = served[client]: …
+    # linearizable_register.accord:65  on Put(number, _) from client when number = served[client]: …
     def on_put_2(self, message: Put, client: NodeId) -> Effects | None:
         """On the message Put."""
         number = message.number
@@ -457,7 +445,7 @@ class Primary:
             return None
         return [Send(client, Done(number))]
 
-    # linearizable_register.accord:68  on Invalidated(v) from backup when v = version and writing …
+    # linearizable_register.accord:67  on Invalidated(v) from backup when v = version and writing …
     def on_invalidated(self, message: Invalidated, backup: NodeId) -> Effects | None:
         """On the message Invalidated."""
         v = message.version
@@ -482,7 +470,7 @@ class Primary:
             ]
         return []
 
-    # linearizable_register.accord:79  on Invalidated(v) when v = version and writing is none:
+    # linearizable_register.accord:78  on Invalidated(v) when v = version and writing is none:
     def on_invalidated_2(self, message: Invalidated, sender: NodeId) -> Effects | None:
         """The backup has missed the validation."""
         v = message.version
@@ -492,7 +480,7 @@ class Primary:
             return None
         return [Send(sender, Validate(self.version))]
 
-    # linearizable_register.accord:83  on timeout resend when writing is some (_, _, value):
+    # linearizable_register.accord:82  on timeout resend when writing is some (_, _, value):
     def on_timeout_resend(self, timer: ResendTimer) -> Effects | None:
         """When the timer resend has run out."""
         if self.writing is None:
@@ -503,13 +491,13 @@ class Primary:
             Arm(ResendTimer(), 50, 100),
         ]
 
-    # linearizable_register.accord:87  on recover: arm resend
+    # linearizable_register.accord:86  on recover: arm resend
     def on_recover(self) -> Effects | None:
         """After a crash."""
         return [Arm(ResendTimer(), 50, 100)]
 
 
-# linearizable_register.accord:90  role Backup:
+# linearizable_register.accord:89  role Backup:
 class Backup:
     """Holds the newest value that it has been sent, and whether that is committed."""
 
@@ -578,7 +566,7 @@ class Backup:
         """Take the first step after a crash."""
         return None
 
-    # linearizable_register.accord:97  on Invalidate(v, new) when v >= version:
+    # linearizable_register.accord:96  on Invalidate(v, new) when v >= version:
     def on_invalidate(self, message: Invalidate, sender: NodeId) -> Effects | None:
         """On the message Invalidate."""
         v = message.version
@@ -599,7 +587,7 @@ class Backup:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # linearizable_register.accord:104  on Validate(v) when v = version: valid := true
+    # linearizable_register.accord:103  on Validate(v) when v = version: valid := true
     def on_validate(self, message: Validate, sender: NodeId) -> Effects | None:
         """On the message Validate."""
         v = message.version
@@ -608,7 +596,7 @@ class Backup:
         self.valid = True
         return [persist(Write("valid", (), self.valid))]
 
-    # linearizable_register.accord:106  on Get(number) from client:
+    # linearizable_register.accord:105  on Get(number) from client:
     def on_get(self, message: Get, client: NodeId) -> Effects | None:
         """On the message Get."""
         number = message.number
@@ -617,7 +605,7 @@ class Backup:
         return [Send(self.cluster.primary[0], Invalidated(self.version))]
 
 
-# linearizable_register.accord:113  role Client:
+# linearizable_register.accord:112  role Client:
 class Client:
     """Takes the application's requests."""
 
@@ -695,14 +683,13 @@ class Client:
         """Take the first step after a crash."""
         return self.on_recover()
 
-    # linearizable_register.accord:122  on request Write(new):
+    # linearizable_register.accord:121  on request Write(new):
     def on_request_write(self, request: Write_) -> Effects | None:
         """On the request Write, in the state Idle."""
         if self.state is not ClientState.IDLE:
             return None
         new = request.value
-        next = Number(self.number.number + 1)
-        self.number = next
+        self.number = self.number + 1
         self.value = new
         self.state = ClientState.WRITING
         return [
@@ -715,13 +702,12 @@ class Client:
             Arm(RetryTimer(), 100, 200),
         ]
 
-    # linearizable_register.accord:130  on request Read:
+    # linearizable_register.accord:128  on request Read:
     def on_request_read(self, request: Read) -> Effects | None:
         """On the request Read, in the state Idle."""
         if self.state is not ClientState.IDLE:
             return None
-        next = Number(self.number.number + 1)
-        self.number = next
+        self.number = self.number + 1
         self.state = ClientState.READING
         return [
             persist(Write("number", (), self.number), Write("state", (), self.state)),
@@ -729,7 +715,7 @@ class Client:
             Arm(RetryTimer(), 100, 200),
         ]
 
-    # linearizable_register.accord:138  on Done(n) when n = number:
+    # linearizable_register.accord:135  on Done(n) when n = number:
     def on_done(self, message: Done, sender: NodeId) -> Effects | None:
         """On the message Done, in the state Writing."""
         if self.state is not ClientState.WRITING:
@@ -745,7 +731,7 @@ class Client:
             Tell(Written()),
         ]
 
-    # linearizable_register.accord:144  on timeout retry when value is some new:
+    # linearizable_register.accord:141  on timeout retry when value is some new:
     def on_timeout_retry_writing(self, timer: RetryTimer) -> Effects | None:
         """When the timer retry has run out, in the state Writing."""
         if self.state is not ClientState.WRITING:
@@ -755,7 +741,7 @@ class Client:
             return None
         return [Send(self.cluster.primary[0], Put(self.number, new)), Arm(RetryTimer(), 100, 200)]
 
-    # linearizable_register.accord:149  on Got(n, found) when n = number:
+    # linearizable_register.accord:146  on Got(n, found) when n = number:
     def on_got(self, message: Got, sender: NodeId) -> Effects | None:
         """On the message Got, in the state Reading."""
         if self.state is not ClientState.READING:
@@ -767,14 +753,14 @@ class Client:
         self.state = ClientState.IDLE
         return [persist(Write("state", (), self.state)), Disarm(RetryTimer()), Tell(Found(found))]
 
-    # linearizable_register.accord:154  on timeout retry:
+    # linearizable_register.accord:151  on timeout retry:
     def on_timeout_retry_reading(self, timer: RetryTimer) -> Effects | None:
         """When the timer retry has run out, in the state Reading."""
         if self.state is not ClientState.READING:
             return None
         return [*broadcast(self.cluster.backup, Get(self.number)), Arm(RetryTimer(), 100, 200)]
 
-    # linearizable_register.accord:158  on recover: arm retry
+    # linearizable_register.accord:155  on recover: arm retry
     def on_recover(self) -> Effects | None:
         """After a crash."""
         return [Arm(RetryTimer(), 100, 200)]
@@ -838,8 +824,8 @@ TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "BackupId": ("node", "Backup"),
     "ClientId": ("node", "Client"),
     "Value": ("opaque",),
-    "Version": ("ordered",),
-    "Number": ("ordered",),
+    "Version": ("counter",),
+    "Number": ("counter",),
     "ClientState": ("enum",),
     "Put": ("message", {"number": "Number", "value": "Value"}),
     "Done": ("message", {"number": "Number"}),
