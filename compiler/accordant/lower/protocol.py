@@ -438,7 +438,7 @@ def _initial(storage: Storage, protocol: checked.Protocol) -> Iterator[Update]:
             formals = () if layout.sort is None else (names.fresh("n", layout.sort),)
             value = initial[stored_variable.name]
             for symbol, columns, term in define(stored_variable.stored, formals, value, names):
-                own = {node: formal for formal in formals if free_among((node,), term)}
+                own = dict(zip(free_among((node,), term), formals, strict=False))
                 yield Update(symbol, columns, substitute(term, own))
     signature: SignatureLayout
     for signature in (*storage.messages, *storage.requests, *storage.outputs):
