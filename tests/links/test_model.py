@@ -230,3 +230,36 @@ def test_a_sum_over_wide_rows_follows_each_step(
     text = text.replace("Pay(amount, note, false", f"Pay({forwarded}, note, false")
     (tmp_path / "spec.accord").write_text(text, encoding="utf-8")
     assert accordant.verify(tmp_path / "spec.accord", jobs=1).status == status
+
+
+SETS = """\
+protocol Sets
+network at most once
+opaque Item
+request Go(item: Item)
+message Batch(items: set Item)
+role Node single never crashes:
+    items: set Item
+    gone: bool
+    arrived: int
+    on request Go(item) when not gone:
+        gone := true
+        send Batch(items + item) to self
+    on Batch(_): arrived += 1
+safety few: Node.arrived < {bound}
+invariant counted: Node.arrived + size(pending Batch(_)) <= (1 if Node.gone else 0)
+"""
+
+
+@pytest.mark.parametrize(("bound", "status"), [(1, "refuted"), (2, "proved")])
+def test_a_computed_set_is_one_copy(bound: int, status: str, tmp_path: Path) -> None:
+    text = SETS.format(bound=bound)
+    (tmp_path / "spec.accord").write_text(text, encoding="utf-8")
+    assert accordant.verify(tmp_path / "spec.accord", jobs=1).status == status
+
+
+def test_an_execution_with_a_stored_set_in_a_message_is_found(tmp_path: Path) -> None:
+    text = SETS.format(bound=2).partition("invariant")[0].replace("at most once", "fifo")
+    text = text.replace(" when not gone", "").replace("items + item", "items")
+    (tmp_path / "spec.accord").write_text(text, encoding="utf-8")
+    assert accordant.verify(tmp_path / "spec.accord", jobs=1).status == "refuted"

@@ -129,8 +129,11 @@ class Links:
             on_one_link = len({one.row[:2] for one in both}) == 1 and not any(
                 end in one.free for one in both for end in one.row[:2]
             )
-            if on_one_link and all(one.history.declared in self.fifo for one in both):
-                yield Query("ahead", first, second)
+            ahead = Query("ahead", first, second)
+            fifo = all(one.history.declared in self.fifo for one in both)
+            # The text of an open order means different formulas with and without `not`.
+            if on_one_link and fifo and not ahead.is_open(self.relations):
+                yield ahead
 
     def _sums(self, term: Term) -> Iterator[Query]:
         found: dict[Symbol, Pattern] = {}

@@ -161,7 +161,7 @@ class _Step:
     ) -> None:
         self._storage, self._orders, self._relations = storage, orders, relations
         self._action, self._names = action, names
-        self._sends, self._contents = sends.sends, sends.contents
+        self._sends, self._contents, self._unique = sends.sends, sends.contents, sends.unique
         self._receipts: list[_Receipt] = []
 
     def action(self) -> Action:
@@ -174,6 +174,7 @@ class _Step:
             guard = [there, *self._first(trigger)]
         positions = tuple(dict.fromkeys(send.position for send in self._sends))
         above = [part for position in positions for part in self._placed(position)]
+        above += self._unique
         named = (variable for content in self._contents for variable in content.variables)
         action = replace(
             action,

@@ -34,6 +34,7 @@ from accordant.model.term import (
     conjunction,
     equal,
     free_among,
+    negation,
     subterms,
 )
 
@@ -86,6 +87,7 @@ class Sends:
         ]
         self._shared: dict[tuple[object, Sort], Var] = {}
         self.contents: list[Content] = []
+        self.unique: list[Term] = []  # true wherever each set exists once
         self.sends: list[Send] = []
         records = 0
         for number, effect in enumerate(self._effects):
@@ -175,8 +177,9 @@ class Sends:
     ) -> values.SymbolicValue:
         """Return the value of a field, with terms for its columns if possible.
 
-        A proof allows several elements of a `SetSort` with the same members, and would see a copy
-        for each. So the set is named by a parameter, and so is the content of a stored option.
+        A solver may have several elements of a `SetSort` with the same members, and would see a
+        copy for each. So a set that is sent must be `unique`. Outside loops a parameter names it,
+        and likewise the content of a stored option.
         """
         if not isinstance(sent, Elements):
             return Parts(tuple(Scalar(self._named(effect, column, field.name)) for column in sent))
@@ -198,6 +201,10 @@ class Sends:
             *row, whole = formula.arguments
             if tuple(row) == sent.variables and not free_among(sent.variables, whole):
                 return SetValue(element, has, whole)
+        one, other = (names.for_shape(field.shape, field.name)[0] for _ in range(2))
+        both = (values.is_set(field.member, v, SetValue(element, has), names) for v in (one, other))
+        twice = (effect.condition, *both, negation(equal(one, other)))
+        self.unique.append(negation(exists_conjunction((*effect.rounds, one, other), twice)))
         if not constant:
             return SetValue(element, has)
         (named,) = names.for_shape(field.shape, field.name)
