@@ -13,7 +13,6 @@ from accordant.model.objects import Stage
 from accordant.model.system import Model
 from accordant.model.term import Symbol
 
-
 _Text: TypeAlias = Callable[[Flat, Sequence[str]], str]
 
 
