@@ -374,3 +374,16 @@ def test_a_phase_that_overruns_the_limit_loses_no_answered_obligation(monkeypatc
     report = report_on((Path(__file__).parents[1] / "clocks/specs/lease.accord").read_text())
     assert report.status == "unknown"
     assert {type(result.verdict) for result in report.obligations} == {Proved, Unknown}
+
+
+def test_a_nested_set_is_refuted_in_a_spec_without_integers() -> None:
+    text = """\
+protocol Nest
+opaque V
+request Add(s: set V)
+role N:
+    all: set (bool, set V)
+    on request Add(s): all += (true, s)
+safety empty: forall n: N: n.all = {}
+"""
+    assert report_on(text).status == "refuted"

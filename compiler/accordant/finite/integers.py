@@ -19,6 +19,7 @@ from typing import Final
 from accordant.finite.probes import generalised, is_key_probe, probe_names
 from accordant.finite.ranges import (
     Lists,
+    collection_sorts,
     computed_sorts,
     renewed,
     sorts_inside,
@@ -56,6 +57,11 @@ RADIUS: Final = 2
 def has_integers(model: Model) -> bool:
     """Whether a model uses integers."""
     return any(declaration.sort == INT for declaration in model.sorts)
+
+
+def has_computed_values(model: Model) -> bool:
+    """Whether a model has integers, lists or nested maps, which only Z3 can ground, not SAT."""
+    return has_integers(model) or bool(collection_sorts(model))
 
 
 def needs_range(model: Model) -> bool:

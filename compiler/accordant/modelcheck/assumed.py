@@ -10,8 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 
 from accordant.deadline import Deadline, time_left
-from accordant.finite.integers import has_integers
-from accordant.finite.ranges import collection_sorts
+from accordant.finite.integers import has_computed_values
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Value
 from accordant.model.sorts import SetSort
@@ -53,7 +52,7 @@ def assumed_constants(
     of an enclosing `deadline.budget`.
     """
     deadline = (deadline or Deadline(None)).within(time_left())
-    symbolic = has_integers(model) or bool(collection_sorts(model))
+    symbolic = has_computed_values(model)
     if symbolic:
         carriers = _without_idle_sets(model, carriers)
     sizes = tuple((d.sort.name, len(carriers[d.sort])) for d in model.sorts if is_sized(d))

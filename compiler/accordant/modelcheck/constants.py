@@ -14,8 +14,7 @@ from itertools import cycle
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.integers import has_integers
-from accordant.finite.ranges import collection_sorts
+from accordant.finite.integers import has_computed_values
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Structure
 from accordant.model.system import Action, Axiom, Model
@@ -70,7 +69,7 @@ def fitting(
     sizes = tuple((name, totals.get(name, size)) for name in sized_sorts(still))
     try:
         scope = Scope(sizes, tuple(parameters.items()))
-        if has_integers(still) or collection_sorts(still):
+        if has_computed_values(still):
             from accordant.modelcheck.bmc.symbolic_constants import initial_states  # loads Z3
 
             yield from cycle(initial_states(still, scope, deadline))

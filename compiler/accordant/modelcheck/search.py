@@ -27,7 +27,7 @@ from msgspec.structs import replace
 from pysat.card import ITotalizer
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.integers import has_integers
+from accordant.finite.integers import has_computed_values
 from accordant.finite.links import burst
 from accordant.model.sorts import RoleSort
 from accordant.model.system import Model
@@ -158,7 +158,7 @@ class Search:
     @cached_property
     def _symbolic(self) -> SymbolicSearch | None:
         """The unrollings of a model with integers; no other model has to load Z3."""
-        if not has_integers(self.model):
+        if not has_computed_values(self.model):
             return None
         from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 
@@ -413,7 +413,7 @@ class Search:
         deadline = Deadline(self.options.seconds if seconds is None else seconds)
         missing = {action.name for action in self.model.actions if not action.skips} - known
         seen = set(known)
-        walking = _FIRST_SECONDS if has_integers(self.model) else deadline.remaining
+        walking = _FIRST_SECONDS if has_computed_values(self.model) else deadline.remaining
         seen |= self.walks.actions(frozenset(missing), min(deadline.remaining / 4, walking))
         missing -= seen
         if missing and self._symbolic is not None:

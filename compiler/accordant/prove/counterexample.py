@@ -24,7 +24,7 @@ from pysat.card import CardEnc, EncType
 
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.evaluate import evaluate
-from accordant.finite.integers import has_integers, is_keyed
+from accordant.finite.integers import has_computed_values, is_keyed
 from accordant.finite.smaller import without_elements
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import apply, machine
@@ -133,7 +133,7 @@ class CounterexampleFinder:
         self._steps: dict[Scope, Unrolling] = {}
         self._starts: dict[Scope, Unrolling] = {}
         self._states: dict[Scope, Unrolling] = {}
-        self._integers = has_integers(context.model)
+        self._integers = has_computed_values(context.model)
         self._counts = self._integers and uses_sums(context.model)
         self._symbolic: dict[tuple[Scope, bool], SymbolicUnrolling] = {}
 

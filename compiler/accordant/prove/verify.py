@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 from msgspec import structs
 
 from accordant.deadline import time_left
-from accordant.finite.integers import has_integers
+from accordant.finite.integers import has_computed_values, has_integers
 from accordant.model.system import Axiom, Model, Property
 from accordant.modelcheck.replay import ReplayError
 from accordant.prove.assumed import assumptions, work_of
@@ -508,7 +508,7 @@ class _Verification:
         obligation = answer.obligation
         if isinstance(answer.outcome, Proved) or seconds <= 0 or not self._of_the_spec(obligation):
             return None
-        if has_integers(self.model):  # `finder` has asked Z3 already
+        if has_computed_values(self.model):  # `finder` has asked Z3 already
             return None
         from accordant.prove.bounded import find_structure  # loads Z3, which is seldom needed here
         from accordant.prove.counterexample import from_encoded, minimise
