@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, get_args
 
 import pytest
+from accordant_runtime.contract import shared_fields
 from accordant_runtime.legacy_types import derive_table, from_annotation
 from accordant_runtime.load import LoadError
 from accordant_runtime.membership import make_cluster
@@ -55,10 +56,22 @@ def test_the_table_agrees_with_the_annotations(spec: str) -> None:
             for case in cases:
                 fields = getattr(module, case).__annotations__.items()
                 derived[case] = "case", {field: from_annotation(hint) for field, hint in fields}
+    if fields := shared_fields(module).values():
+        derived["Cluster"] = (
+            "cluster",
+            {field: shared_type(module.Cluster, field) for field in fields},
+        )
     # Annotations do not tell the spec's integer literals.
     assert with_lists(derived) == {
         name: entry for name, entry in module.TYPES.items() if name != "int"
     }
+
+
+def shared_type(cluster, field):
+    """Return the type of a shared constant, from its field or the method that applies it."""
+    if (method := getattr(cluster, f"{field}_of", None)) is None:
+        return from_annotation(cluster.__annotations__[field])
+    return "function", *map(from_annotation, method.__annotations__.values())
 
 
 def test_shapes_come_from_the_table_alone() -> None:
