@@ -74,6 +74,8 @@ from accordant.modelcheck.liveness.links import (
     deliveries,
     link_of,
     must_advance,
+    sends_on,
+    stalls,
     stays_up,
     undelivered,
     with_links,
@@ -177,6 +179,8 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
     enabled = {action.name: _enabled(model, action, taken[action.name]) for action in model.actions}
     marked = (*taken.values(), *enabled.values())
     events = (*_first_events(model), *dict.fromkeys(one.event for found in marked for one in found))
+    stalled = {Event(s.name, s.arguments, awaited=False): s for s in stalls(model)}
+    events += (*stalled,)
     events += (FULL,) * (model.positions is not None)
     computed = computed_sorts(model)
     inside = [Apply(in_range(v.sort), (v,)) for v in eventuality.variables if v.sort in computed]
@@ -188,6 +192,10 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
         can = tuple(one.says("can") for one in enabled[action.name])
         labels = [*can, *(one.says("took") for one in taken[action.name])]
         labels += _sent(action, events)
+        for event in stalled:
+            sender, receiver = ends = _ends(event)
+            if (sends := sends_on(model, action, sender, receiver)) != FALSE:
+                labels.append(Update(event.symbol("sent"), ends, sends))
         actions.append(replace(action, updates=(*action.updates, *labels), assertions=()))
         if new_positions(model, action):
             waiting = blocked(model, action)
@@ -200,6 +208,12 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
                 further.append(_silent(taker, taker.name, can))
                 sorts = (*(v.sort for v in free.fresh), *_sets(model, action))
                 lacks.append(tuple(dict.fromkeys(sorts)))
+    for event, symbol in stalled.items():  # enabled and never taken: sending on for ever is unfair
+        ends = _ends(event)
+        can, forged = (_Taken(event, ends, TRUE).says("can"),), Forged("", ends[1].sort, None, ())
+        guard, role = Apply(symbol, ends), ends[1].sort.name
+        further.append(Action(event.name, role, "", ends[1], forged, (), (), ends, guard, can, ()))
+        lacks.append(())
     every = (event.symbol(group) for group in GROUPS for event in events)
     look = (
         *(Update(symbol, _formals(symbol.arguments), FALSE) for symbol in every),
@@ -211,6 +225,10 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
     kept = relevant(with_labels, (update.symbol for update in look))
     lasts = tuple(not isinstance(action.trigger, Crashed) for action in actions)
     return Labelled(with_labels, events, before, after, lasts, (*lacks, ()), kept)
+
+
+def _ends(link: Event) -> tuple[Var, Var]:
+    return Var("link sender", link.columns[0]), Var("link receiver", link.columns[1])
 
 
 def _first_events(model: Model) -> tuple[Event, ...]:

@@ -3,12 +3,14 @@
 A reliable message on default links gets a relation of the sends that are still *undelivered*. Such
 a message can also arrive and be ignored. Other links have their pending relations for that.
 
-A backlog that grows for ever fits in no instance, so it would hide every lasso that has it. Two
+A backlog that grows for ever fits in no instance, so it would hide every lasso that has it. Three
 kinds of backlog make no difference to any node, and are dropped unless a formula can observe them:
 
 - Messages to a node that has stopped, or has become *deaf*: it takes no more messages. Only a node
   that fairness does not rely on can become deaf.
 - Copies on a full at-most-once link that is not reliable. They are the lost ones.
+- Messages on a fifo link that is not reliable and has *stalled* for ever. Fair loss then allows
+  only finitely many more sends on it, but they may be more than any capacity.
 
 Every execution of the resulting model is one of the original, with links that are large enough.
 """
@@ -24,7 +26,10 @@ from accordant.finite.links import new_positions, observed, pending_symbols, pla
 from accordant.finite.normal import assume
 from accordant.finite.priority import event_inputs, refused
 from accordant.model.forms import lift_conditionals, negation_normal, transform
+from accordant.model.links import Pending
+from accordant.model.pending import earlier_position, same_row
 from accordant.model.sorts import OrderedSort
+from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
     Action,
     Crashed,
@@ -58,7 +63,9 @@ from accordant.model.term import (
 from accordant.modelcheck.untimed import formals
 
 DEAFENING: Final = "become deaf"
-"""The handler name of the steps by which a node becomes deaf. Counterexamples do not show them."""
+"""The handler name of the steps by which a node becomes deaf to all senders, or to one.
+
+Counterexamples do not show them."""
 
 
 def link_of(model: Model, action: Action) -> LinkLayout | None:
@@ -138,7 +145,31 @@ def with_links(model: Model, claim: Eventuality) -> Model:
     model = _with_loss(model, claim.without, seen)
     for role, _ in model.role_sorts():
         model = _without_backlog(model, role, role.name in claim.without, seen)
+    for ends, link in _fifo_links(model).items():
+        reliable = {one.message for one in model.links if one.reliable}
+        owed = ends[0].name not in claim.without and any(
+            one.symbol.declared in reliable for one in link
+        )
+        if not (owed or ends[1].name in claim.without or any(one.symbol in seen for one in link)):
+            model = _with_stall(model, link)
     return model
+
+
+def stalls(model: Model) -> Iterator[Symbol]:
+    """Yield the relations between the ends of stalled links, in a model `with_links`."""
+    return (s for s in map(_stalled, _fifo_links(model)) if s in model.symbols)
+
+
+def sends_on(model: Model, action: Action, sender: Var, receiver: Var) -> Term:
+    """Return that a step sends on the fifo link between two nodes."""
+    histories = {one.history: one for one in _fifo_links(model)[sender.sort, receiver.sort]}
+    cases = []
+    for update in (update for update in action.updates if update.symbol in histories):
+        row = update.formals
+        ends = (sender, receiver)[: 1 + (len(row) == histories[update.symbol].position)]
+        new = assume(update.value, Apply(update.symbol, row), False)
+        cases.append(exists_conjunction(row, (same_row(row[: len(ends)], ends), new)))
+    return disjunction(cases)
 
 
 def with_endless_copies(model: Model) -> Model:
@@ -292,6 +323,62 @@ def _with_loss(model: Model, without: Collection[str], seen: Collection[Symbol])
         )
         actions.append(replace(action, guard=guard, above=above))
     return replace(model, actions=tuple(actions))
+
+
+def _fifo_links(model: Model) -> dict[tuple[Sort, ...], list[Pending]]:
+    """Return the relations of the fifo links, by the roles of their ends."""
+    found: dict[tuple[Sort, ...], list[Pending]] = {}
+    for one in (one for link in model.links if link.order == "fifo" for one in link.pending):
+        found.setdefault(one.symbol.arguments[:2], []).append(one)
+    return found
+
+
+def _stalled(ends: tuple[Sort, ...]) -> Symbol:
+    return Symbol(f"stalled link from {ends[0]} to {ends[1]}", ends, BOOL, mutable=True)
+
+
+def _with_stall(model: Model, link: Sequence[Pending]) -> Model:
+    """Let the fifo links between two roles stall, which drops their present and later messages.
+
+    A link stalls only with a copy between two other positions. So the instances with the least
+    capacity, which a verdict needs, do not grow.
+    """
+    stalled = _stalled(link[0].symbol.arguments[:2])
+    sender, node = ends = Var("sender", stalled.arguments[0]), Var("self", stalled.arguments[1])
+    symbols = {one.symbol for one in link}
+
+    def dropping(update: Update) -> Update:
+        if update.symbol not in symbols:
+            return update
+        moving = negation(Apply(stalled, update.formals[:2]))
+        return replace(update, value=conjunction((update.value, moving)))
+
+    pair, backlog = formals(stalled.arguments), []
+    updates = [Update(stalled, pair, disjunction((Apply(stalled, pair), same_row(pair, ends))))]
+    for one in link:
+        row = formals(one.symbol.arguments)
+        others = negation(same_row(row[:2], ends))
+        updates.append(Update(one.symbol, row, conjunction((Apply(one.symbol, row), others))))
+        at = row[one.position]
+        low, high = Var("lower position", at.sort), Var("higher position", at.sort)
+        copy = Apply(one.symbol, (*ends, *row[2:]))
+        between = (copy, earlier_position(low, at), earlier_position(at, high))
+        backlog.append(exists((*row[2:], low, high), conjunction(between)))
+    stalling = Action(
+        name=f"{node.sort}.{DEAFENING} to {sender.sort}",
+        role=node.sort.name,
+        handler=DEAFENING,
+        node=node,
+        trigger=Forged("", node.sort, None, ()),
+        choices=(),
+        contents=(),
+        parameters=(node, sender),
+        guard=disjunction(backlog),
+        updates=tuple(updates),
+        assertions=(),
+    )
+    actions = (replace(a, updates=tuple(map(dropping, a.updates))) for a in model.actions)
+    return _with_relations(model, (stalled,), (*actions, stalling))
 
 
 def _without_backlog(model: Model, role: Sort, exempt: bool, seen: Collection[Symbol]) -> Model:
