@@ -48,6 +48,8 @@ def holds(model: Model, nodes: int) -> bool:
         "forall s: set Node, q: Majority of s, n: Node: n in q implies n in s",
         "forall s: set Node, q: Majority of s: 2 * size(q) > size(s)",
         "forall s: set Node: s != {} implies (exists q: Majority of s: true)",
+        "forall s: set Node: (forall n: Node: n in s) and (forall n: Node: n not in s) "
+        "implies (exists q: Majority of s: true)",
         "forall s: set Node: size(s) = 2 implies (forall q: Majority of s: size(q) = 2)",
         "forall s, t: set Node: size(s + t) <= size(s) + size(t)",
     ],

@@ -504,7 +504,8 @@ class Counting:
             placed = {v: moved.get(node, node) for v, node in scope.items()}
             ways.append(z3.And(*there, self.holds(body, placed)))
         self.regions = outer
-        return z3.Exists(list(inside.values()), z3.And(*possible, z3.Or(ways)))
+        found = z3.And(*possible, z3.Or(ways))
+        return z3.Exists(list(inside.values()), found) if inside else found
 
     def node(self, term: Term, scope: Mapping[Var, _Node]) -> _Node:
         """Return the node that a variable stands for."""
