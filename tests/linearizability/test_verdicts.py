@@ -8,8 +8,12 @@ from typing import Any
 import accordant
 import pytest
 from accordant.api.verdicts import VerifyResult
+from accordant.emit import emit
+from accordant.frontend import compile_file
+from accordant.modelcheck.linearizability.check import decide, instances
+from accordant.verdict import Unknown
 
-from tests.compiling import ROOT
+from tests.compiling import ROOT, model_of
 
 SPECS = Path(__file__).parent / "specs"
 
@@ -131,6 +135,85 @@ def test_a_protocol_that_never_answers_does_not_pass(tmp_path: Path, proofs: Pat
     result, entry = verified(saved(tmp_path, silent), proofs)
     assert (result.status, entry["status"]) == ("unknown", "unknown")
     assert "no operation is answered" in entry["reason"]
+
+
+@pytest.mark.slow
+def test_an_answer_in_an_incomplete_instance_does_not_count() -> None:
+    text = f"""{LOCAL.partition("role Node")[0]}
+request Note(a: Node, b: Node, value: Value)
+role Node:
+    noted: set (Node, Node, Value)
+    on request Note(a, b, value) when a != b: noted += (a, b, value)
+    on request Write(_):
+        if noted != {{}}: output Written
+    on request Read: pass
+"""
+    model = model_of(text)
+    (claim,) = model.linearizabilities
+    verdict = decide(model, claim, 300.0, 100)
+    assert isinstance(verdict, Unknown)
+    assert "more than" in verdict.reason
+
+
+TRUSTING = f"""{LOCAL.partition("role Node")[0]}
+parameter f: 3 * f < total Server
+byzantine at most f of Server
+message Got(value: option Value)
+role Server:
+    on start: send Got(none) to Client
+role Client single:
+    durable reading: bool
+    on request Write(_): reading := false
+    on request Read: reading := true
+    on Got(value) when reading:
+        reading := false
+        output Found(value)
+"""
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "servers"),
+    [
+        ("", "", [1, 2, 3, 4]),
+        ("3 * f <", "2 * f <", [1, 2, 3]),
+        ("3 * f <", "f > 0 and 5 * f <", [6]),
+        ("byzantine at most f of Server\n", "", [1, 2, 3, 4]),
+        ("at most f of", "at most (total Server - 1) // 4 of", [1, 2, 3, 4, 5]),
+    ],
+)
+def test_some_instance_has_each_fault(old: str, new: str, servers: list[int]) -> None:
+    model = model_of(TRUSTING.replace(old, new))
+    planned = instances(model, model.linearizabilities[0])
+    assert sorted({scope.size("Server") for scope, _ in planned}) == servers
+
+
+@pytest.mark.slow
+def test_trusting_one_byzantine_node_is_refuted(tmp_path: Path, proofs: Path) -> None:
+    _, entry = verified(saved(tmp_path, TRUSTING), proofs)
+    assert entry["status"] == "refuted"
+    assert len(entry["execution"]["elements"]["Server"]) == 4
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        (LOCAL, "Proved: nothing.\nThe linearizability of `atomic` is model checked in small"),
+        (f"{LOCAL}safety trivial: true\n", "Proved: yes, except for linearizability.\n"),
+        (MARKED, "Proved: yes.\n"),
+    ],
+    ids=["holds", "holds beside a proof", "proved"],
+)
+def test_a_module_says_what_is_proved(text: str, said: str, tmp_path: Path, proofs: Path) -> None:
+    built = accordant.build(saved(tmp_path, text), output=tmp_path, cache=proofs, jobs=1)
+    assert said in built.source
+    assert f"PROVED: Final = {text != LOCAL}" in built.source
+
+
+def test_a_module_lists_the_assumption_about_identifiers() -> None:
+    protocol = compile_file(SPECS / "key_value.accord").protocol
+    (claim,) = protocol.linearizables
+    assert f"see its line {claim.span.line}." in emit(protocol, spec_path="kv.accord", proved=True)
 
 
 def test_explore_limits_the_operations(tmp_path: Path) -> None:

@@ -19,7 +19,7 @@ from accordant.emit.output import write_modules
 from accordant.frontend import Compiled, compile_within
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.report.ci.outcome import Outcome
-from accordant.verdict import Status
+from accordant.verdict import Report, Status
 
 _STALE = "out of date: differs from the output of `accordant build`"
 
@@ -82,11 +82,12 @@ def build_all(
     with calls.calling(progress, settings.cache) as call:
         compiled = [compile_within(path, settings.timeout) for path in paths]
         targets = _targets(paths, output, compiled)
-        refused = () if unproved else _refused(compiled, settings, call)
+        reports = {} if unproved else _reports(targets, settings, call)
+        refused = {path: targets[path] for path in reports if reports[path].status not in BUILT}
         texts = {
-            target: emit(one.protocol, spec_path=_relative(one, target), proved=not unproved)
+            target: _module(one, target, reports.get(target))
             for target, one in targets.items()
-            if all(one is not other for other in refused)
+            if target not in refused
         }
         if not check:
             _check_targets({path: targets[path] for path in texts})
@@ -96,7 +97,7 @@ def build_all(
             for path, text in texts.items()
         ]
         if refused:
-            raise SpecError(tuple(map(_refusal, refused)))
+            raise SpecError(tuple(map(_refusal, refused.values())))
         return results
 
 
@@ -177,19 +178,30 @@ def _read(path: Path) -> str | None:
         return None
 
 
-def _refused(compiled: Sequence[Compiled], settings: Settings, call: Call) -> tuple[Compiled, ...]:
-    """Return the specs that are not proved."""
+def _module(one: Compiled, target: Path, report: Report | None) -> str:
+    """Return the text of a module; without a `report`, the spec was not verified."""
+    results = () if report is None else report.linearizabilities
+    return emit(
+        one.protocol,
+        spec_path=_relative(one, target),
+        proved=report is not None,
+        model_checked=tuple(result.claim.name for result in results if result.status != "proved"),
+    )
+
+
+def _reports(
+    targets: Mapping[Path, Compiled], settings: Settings, call: Call
+) -> dict[Path, Report]:
+    """Verify the spec of each module."""
     from accordant.api.proof import prove, result_of
 
-    refused = []
+    reports = {}
     with calls.worker_pool(settings.workers) as pool:
-        for one in compiled:
+        for target, one in targets.items():
             call.begin(one.model.name)
-            report = prove(one, settings, pool, call, search=False)
-            call.report(result_of(one, report, building=True))
-            if report.status not in BUILT:
-                refused.append(one)
-    return tuple(refused)
+            reports[target] = prove(one, settings, pool, call, search=False)
+            call.report(result_of(one, reports[target], building=True))
+    return reports
 
 
 def _refusal(one: Compiled) -> Diagnostic:

@@ -2,23 +2,37 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from accordant.check import checked
 from accordant.check.walk import all_statements
 
 
-def claims(protocol: checked.Protocol) -> bool:
-    """Whether there is anything to prove of a protocol."""
+def claims(protocol: checked.Protocol, model_checked: Collection[str] = ()) -> bool:
+    """Whether there is anything to prove of a protocol, besides what is only `model_checked`."""
+    marked = any(claim.name not in model_checked for claim in protocol.linearizables)
     proofs = any(
         property_.kind not in ("possible", "eventually") for property_ in protocol.properties
     )
     asserts = any(isinstance(statement, checked.Assert) for statement in _statements(protocol))
-    return proofs or asserts or bool(protocol.facts)
+    return proofs or marked or asserts or bool(protocol.facts)
+
+
+def proof_text(protocol: checked.Protocol, model_checked: Collection[str]) -> str:
+    """Return what is proved of a verified spec, given the claims that were only model checked."""
+    proved = claims(protocol, model_checked)
+    if not model_checked:
+        return "yes" if proved else "nothing, since the spec claims nothing"
+    names = ", ".join(f"`{name}`" for name in model_checked)
+    limited = f"\nThe linearizability of {names} is model checked in small instances, not proved"
+    return ("yes, except for linearizability." if proved else "nothing.") + limited
 
 
 def assuming(protocol: checked.Protocol) -> list[int]:
     """Return the lines that say what has to be seen to from outside."""
     found = (s for s in _statements(protocol) if isinstance(s, checked.Assume))
     lines = {statement.condition.span.line for statement in found}
+    lines |= {claim.span.line for claim in protocol.linearizables if claim.by is not None}
     return sorted(lines | {assumption.span.line for assumption in protocol.assumptions})
 
 

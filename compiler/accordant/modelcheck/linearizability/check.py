@@ -1,9 +1,9 @@
 """Model checking of linearizability: which instances are searched, and how far.
 
-The instances have up to three nodes of a role and three operations. Each is visited completely if
-it has few enough states. A larger one is searched in part: with the losses of `with_losses`, and
-with levels of a limited width. These limits count states, never seconds, so that a slow machine
-gives `unknown` and not a weaker `holds`.
+The instances have up to three nodes of a role and three operations, and more nodes where a fault
+needs them. Each is visited completely if it has few enough states. A larger one is searched in
+part: with the losses of `with_losses`, and with levels of a limited width. These limits count
+states, never seconds, so that a slow machine gives `unknown` and not a weaker `holds`.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from accordant.finite.successors import initial_structure, machine
 from accordant.model.sorts import ListSort, OpaqueSort, RoleSort
 from accordant.model.system import GivenStep, Linearizability, Model, Requested, Scenario
 from accordant.model.term import symbols_of
+from accordant.model.thresholds import quantities
 from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
@@ -36,7 +37,7 @@ from accordant.modelcheck.linearizability.slots import (
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import is_broken, replay
 from accordant.modelcheck.scenarios import search as scenarios
-from accordant.modelcheck.scope import Scope, Sizes, voters_of, with_parameters
+from accordant.modelcheck.scope import Scope, Sizes, most_faulty, voters_of, with_parameters
 from accordant.modelcheck.search import Search
 from accordant.modelcheck.untimed import claims, retimed, untimed
 from accordant.native.build import NoCompiler, TooLarge, compiler
@@ -54,6 +55,9 @@ from accordant.verdict import (
 
 _PLANS = ((1, 2), (1, OPERATIONS), (2, 2), (3, 2), (2, OPERATIONS), (3, OPERATIONS))
 """Nodes of a role and operations, in the order in which they are checked."""
+
+_LARGER = range(4, 8)
+"""Nodes of a role that are tried if no instance of `_PLANS` has one of the `_faults`."""
 
 _CLIENTS = 2
 """Nodes at most of a role that takes requests and has no quorum."""
@@ -128,15 +132,33 @@ def instances(model: Model, claim: Linearizability) -> Iterator[tuple[Scope, int
     clients = {a.role for a in model.actions if _begins(claim, a.trigger)} - voters_of(model)
     roles = [d.sort.name for d in model.sorts_of(RoleSort) if d.the is None]
     opaque = {d.sort for d in model.sorts_of(OpaqueSort)}
-    seen: set[tuple[Scope, int]] = set()
-    for nodes, count in _PLANS:
-        given = {role: min(nodes, _CLIENTS) for role in roles if role in clients}
+
+    def scopes(nodes: int, count: int, given: dict[str, int]) -> Iterator[Scope]:
         given |= {sort.name: count for sort in identifier_sorts(model, claim) if sort in opaque}
         sizes = Sizes(nodes, 2, count + 1, integer=count, length=count, link=count)
-        for scope in with_parameters(model, tuple(sizes.by_name(model, given).items())):
+        return with_parameters(model, tuple(sizes.by_name(model, given).items()))
+
+    seen: set[tuple[Scope, int]] = set()
+    for nodes, count in _PLANS:
+        for scope in scopes(nodes, count, {r: min(nodes, _CLIENTS) for r in roles if r in clients}):
             if (scope, count) not in seen:
                 seen.add((scope, count))
                 yield scope, count
+    totals = (q for one in model.assumptions for q in quantities(one.condition))
+    counted = voters_of(model).union(q.name for q in totals if q.kind == "total")
+    covered = {fault for scope, _ in seen for fault in _faults(model, scope)}
+    for nodes in _LARGER:
+        for scope in scopes(nodes, 2, {role: 1 for role in roles if role not in counted}):
+            if (scope, 2) not in seen and (not seen or not _faults(model, scope) <= covered):
+                seen.add((scope, 2))
+                covered |= _faults(model, scope)
+                yield scope, 2
+
+
+def _faults(model: Model, scope: Scope) -> set[str]:
+    """Return the roles that can have a faulty node in an instance, and its positive parameters."""
+    faulty = {one.role.name for one in model.byzantine if most_faulty(one, scope)}
+    return faulty | {name for name, value in scope.parameters if value > 0}
 
 
 def _begins(claim: Linearizability, trigger: object) -> bool:
@@ -194,13 +216,14 @@ class _Survey:
         self, model: Model, claim: Linearizability, deadline: Deadline, states: int
     ) -> None:
         self._model, self._claim, self._deadline, self._states = model, claim, deadline, states
-        self._answered = False
+        self._answered = False  # in the present instance
         self.stage = "the first instance"
 
     def verdict(self) -> Possible | Reachable | Unknown:
         explored, skipped, large = list[Explored](), list[Skipped](), list[tuple[Scope, int]]()
         planned, reason = list(instances(self._model, self._claim)), ""
-        for scope, count in planned:
+        answered = False
+        for number, (scope, count) in enumerate(planned, 1):
             timed = with_slots(self._model, self._claim, count)
             derived = untimed(timed, claims(timed))
             if derived is None:
@@ -208,7 +231,9 @@ class _Survey:
                 break
             self.stage = ", ".join(filter(None, (scope.describe(derived), f"{count} operations")))
             larger = any(count >= n and _includes(scope, other) for other, n in large)
-            outcome = self._instance(derived, scope, count, larger, (scope, count) == planned[-1])
+            last = not any(n >= count and _includes(other, scope) for other, n in planned[number:])
+            self._answered = False
+            outcome = self._instance(derived, scope, count, larger, last)
             if isinstance(outcome, Reachable):
                 return retimed(timed, outcome)
             if not outcome.complete:
@@ -216,10 +241,11 @@ class _Survey:
                 skipped.append(Skipped(self.stage, outcome.reason, outcome.states))
                 reason = reason or f"{outcome.reason} with {self.stage}"
             elif outcome.states:
+                answered |= self._answered
                 lists = " or longer list" if derived.sorts_of(ListSort) else ""
                 lacks = (f"integer{lists}",) if outcome.limited else ()
                 explored.append(Explored(self.stage, outcome.states, lacks))
-        if explored and self._answered:
+        if answered:
             return Possible(tuple(explored), tuple(skipped))
         if reason:  # solvers and random executions may still get further
             derived = with_slots(self._model, self._claim, OPERATIONS)
