@@ -17,7 +17,7 @@ from functools import lru_cache
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
-from typing import Any, Final, Literal
+from typing import Any, Final, Literal, cast
 
 from accordant_common.errors import AccordantError
 from accordant_common.workers.local import Processes
@@ -325,13 +325,13 @@ def _repeat(plan: Plan, module: Module, seed: int, monitor: Monitor | None) -> t
 
 
 @lru_cache(maxsize=4)
-def _cluster(module: Any, sizes: tuple[tuple[str, int], ...]) -> Any:
+def _cluster(module: Module, sizes: tuple[tuple[str, int], ...]) -> Any:
     """Return a cluster; finding shared constants for it may take too long to do for each seed."""
     return make_cluster(module, dict(sizes))
 
 
 def _simulate(plan: Plan, module: Module, seed: int, monitor: Monitor | None, record: bool) -> Run:
-    cluster = _cluster(module, tuple(plan.sizes.items()))
+    cluster = _cluster(cast("Any", module), tuple(plan.sizes.items()))
     codec, roles = Codec(module), nodes(module, cluster)
     constants = {id: dict(values) for id, values in plan.constants.items()}
     # A choice makes a handler's `assume self in founders` true of all nodes, which hides the rest.
