@@ -130,8 +130,12 @@ def instances(model: Model, sizes: Mapping[str, int] | None = None) -> Iterator[
     for kind, low, high in zip(Sizes._fields, least, _GREATEST, strict=True):
         grows = least._replace(**{kind: high}).by_name(model, given) != least.by_name(model, given)
         ranges.append(range(low, high + 1) if grows else range(low, low + 1))
-    sizes_in_order = (Sizes(*numbers) for numbers in sorted(product(*ranges), key=sum))
-    for chosen in dict.fromkeys(tuple(one.by_name(model, given).items()) for one in sizes_in_order):
+    tried = set[tuple[tuple[str, int], ...]]()
+    for numbers in sorted(product(*ranges), key=sum):  # there can be 100,000, so name them lazily
+        chosen = tuple(Sizes(*numbers).by_name(model, given).items())
+        if chosen in tried:
+            continue
+        tried.add(chosen)
         for scope in with_parameters(model, chosen, given=given):
             wanted = all(given.get(name, value) == value for name, value in scope.parameters)
             if scope not in seen and wanted:
