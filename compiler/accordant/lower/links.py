@@ -206,8 +206,8 @@ class _Step:
         sources: dict[object, list[Pending]] = {}  # by the statement, for those from loops
         for one in self._relations:
             if one.history in histories:
-                source = (one.loops[0].name, one.statement) if one.loops else None
-                sources.setdefault(source, []).append(one)
+                statement = (one.loops[0].name, one.statement) if one.loops else None
+                sources.setdefault(statement, []).append(one)
         position = names.fresh("position", POSITIONS.sort)
         flags = [names.fresh("from_loop", BOOL) for _ in range(len(sources) - 1)]
         copy, unused = [position, *flags], list[Term]()

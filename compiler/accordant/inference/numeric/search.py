@@ -161,9 +161,9 @@ class NumericSearch:
                 bounds = [*filter(None, map(hint, abstraction.lower_bounds()))]
             if lemma is not None:
                 claims[claim] = lemma
-        for claim in claims.keys() & argument.keys():
-            used = (claims[other] for other in argument[claim] if other in claims)
-            houdini.supports[claims[claim]] = [*used, *bounds]
+        for known in claims.keys() & argument.keys():
+            used = (claims[other] for other in argument[known] if other in claims)
+            houdini.supports[claims[known]] = [*used, *bounds]
         return len(houdini.hints) > before
 
 
