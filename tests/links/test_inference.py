@@ -58,13 +58,13 @@ def test_atoms_keep_their_meaning_when_quantifiers_are_moved() -> None:
 
 
 @pytest.mark.slow
-def test_an_assertion_about_sequence_numbers_is_proved(tmp_path: Path) -> None:
+def test_an_assertion_about_sequence_numbers_gets_its_invariants(tmp_path: Path) -> None:
     text = (SPECS / "numbered.accord").read_text("utf-8").partition("safety")[0]
     text = text.replace(
         "if number != consumed[peer]: gap := true", "assert number = consumed[peer]"
     )
     (tmp_path / "spec.accord").write_text(text, encoding="utf-8")
-    assert accordant.verify(tmp_path / "spec.accord").status == "proved"
+    assert "Numbered is proved with" in str(accordant.infer(tmp_path / "spec.accord", jobs=1))
 
 
 def test_a_cleanup_after_a_timeout_removes_a_file_that_is_then_committed() -> None:
