@@ -216,6 +216,28 @@ def test_a_module_lists_the_assumption_about_identifiers() -> None:
     assert f"see its line {claim.span.line}." in emit(protocol, spec_path="kv.accord", proved=True)
 
 
+def test_a_violation_with_optional_fields_is_replayed(tmp_path: Path, proofs: Path) -> None:
+    """Each option is a case for the evaluator, which must not compile every combination."""
+    text = """protocol Swapping
+opaque Value
+request Swap(expected: option Value, new: option Value)
+output Swapped(done: bool, before: (bool, option Value))
+object Register:
+    value: option Value
+    on request Swap(expected, new):
+        output Swapped(value = expected, (value is none, value))
+        if value = expected: value := new
+linearizable atomic: Register
+role Node single:
+    durable value: option Value
+    on request Swap(expected, new):
+        output Swapped(value = expected, (value is none, value))
+        if value = expected and new is not none: value := new
+"""
+    _, entry = verified(saved(tmp_path, text), proofs)
+    assert (entry["status"], len(entry["history"])) == ("refuted", 3)
+
+
 def test_explore_limits_the_operations(tmp_path: Path) -> None:
     spec = saved(tmp_path, LOCAL.replace("durable value", "value"))
     one = accordant.explore(spec, size={"Value": 1, "operations": 1})

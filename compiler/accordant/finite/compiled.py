@@ -189,6 +189,7 @@ class Program:
         self._functions: list[str] = []
         self._fetched: dict[object, str] = {}
         self._names: dict[Var, str] = {}
+        self._searches: dict[object, str] = {}  # the cases of a split share the searches in them
         self._numbers = 0
         for parameter in self._parameters:
             self.name(parameter)
@@ -373,16 +374,16 @@ class Program:
 
     def _exists(self, variables: Sequence[Var], terms: Sequence[Term]) -> str:
         """Return Python for `exists variables. terms`, of which the other variables are bound."""
+        if (key := (tuple(variables), tuple(terms))) in self._searches:
+            return self._searches[key]
         pending, unbound = open_conjuncts(terms, variables, self.normalizer)
         free = sorted(
             frozenset().union(*(c.free for c in pending)) - set(unbound), key=lambda v: v.name
         )
-        simple = self._some_row(pending, unbound)
-        if simple is not None:
-            return simple
-        return self._search_function(
+        self._searches[key] = self._some_row(pending, unbound) or self._search_function(
             free, pending, unbound, frozenset(), lambda: ["return True"], "return False"
         )
+        return self._searches[key]
 
     def _search_function(
         self,
