@@ -64,7 +64,7 @@ def test_an_assertion_about_sequence_numbers_gets_its_invariants(tmp_path: Path)
         "if number != consumed[peer]: gap := true", "assert number = consumed[peer]"
     )
     (tmp_path / "spec.accord").write_text(text, encoding="utf-8")
-    assert "Numbered is proved with" in str(accordant.infer(tmp_path / "spec.accord", jobs=1))
+    assert accordant.verify(tmp_path / "spec.accord", jobs=1).status == "proved"
 
 
 def test_a_cleanup_after_a_timeout_removes_a_file_that_is_then_committed() -> None:

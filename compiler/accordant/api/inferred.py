@@ -141,7 +141,8 @@ def _verify_with_found(
     seconds: float,
     tell: Callable[[Result], None],
 ) -> Report:
-    if options.only or not any(p.kind == "safety" for p in one.model.properties):
+    wanted = sum(p.kind == "safety" for p in one.model.properties)
+    if options.only or not (wanted or any(action.assertions for action in one.model.actions)):
         return verify(one.model, options, progress, tell)
     known = remembered(one, options.cache) if seconds >= _LEAST else ()
     if known:
@@ -151,8 +152,7 @@ def _verify_with_found(
     waiting = _Waiting(tell)
     quick = options
     if seconds >= _LEAST:
-        wanted = sum(p.kind == "safety" for p in one.model.properties)
-        quick = replace(options, glance=max(_LEAST, _GLANCE / wanted))
+        quick = replace(options, glance=max(_LEAST, _GLANCE / max(1, wanted)))
     report = verify(one.model, quick, progress, waiting)
     inferred = Inferred()
     seconds = min(seconds, time_left())
