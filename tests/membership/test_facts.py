@@ -9,6 +9,7 @@ from accordant.model.sorts import IntegerSort, SetSort
 from accordant.model.system import Model
 from accordant.model.validate import validate
 from accordant.prove.facts import prove_facts
+from accordant.prove.verify import verify
 from accordant.verdict import FactProved, FactRefuted
 
 from tests.compiling import model_of
@@ -104,3 +105,17 @@ def test_a_fact_about_neighbours_needs_neither_integers_nor_a_sort_of_sets() -> 
     model = with_fact(f"{TWO} size(s - t) + size(t - s) <= 1 implies {MEET}")
     assert not model.sorts_of(IntegerSort)
     assert not model.sorts_of(SetSort)
+
+
+@pytest.mark.parametrize(("assumed", "status"), [("founders != {}", "proved"), ("true", "refuted")])
+def test_a_fact_about_all_sets_applies_to_a_shared_constant(assumed, status) -> None:
+    model = model_of(f"""protocol Founded
+quorum Majority of Node: 2 * size > total
+const founders: set Node
+assume someone: {assumed}
+fact some_quorum: forall s: set Node: s != {{}} implies exists q: Majority of s: true
+role Node:
+    ready: bool = true
+safety founded: exists q: Majority of founders: forall n in q: n.ready
+""")
+    assert verify(model).status == status

@@ -8,9 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import combinations
+from functools import partial
+from itertools import combinations, product
 
-from accordant.model.forms import Names, numbered, rename
+from accordant.model.forms import Names, numbered, rename, transform
+from accordant.model.layout import StoredSet
+from accordant.model.sorts import SetSort
 from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import (
     BOOL,
@@ -162,3 +165,27 @@ def _are_disjoint(first: Contains, second: Contains, node: Var) -> bool:
         for own, theirs in ((one, other), (other, one))
         for part in own
     )
+
+
+def at_shared_sets(model: Model, formula: Term) -> Iterator[Term]:
+    """Yield the instances of `forall s: set R: …` at the shared constants that are such sets.
+
+    The prover does not know that a constant is an element of the sort of sets. The formula must
+    hold of all actual sets, as a proved fact does.
+    """
+    if not isinstance(formula, Quantified) or formula.kind != "forall":
+        return
+    formula = rename(formula, numbered("x"), {})  # so that no inner variable shadows these
+    assert isinstance(formula, Quantified)
+    constants = (v.stored for v in model.ghosts.variables if v.kind == "const")
+    sets = [stored.symbol for stored in constants if isinstance(stored, StoredSet)]
+    for variable, sort, constant in product(formula.variables, model.sorts_of(SetSort), sets):
+        if sort.member.arguments == (*constant.arguments, variable.sort):
+            body = transform(formula.body, partial(_in_constant, sort.member, variable, constant))
+            if not free_among((variable,), body):
+                yield forall((v for v in formula.variables if v != variable), body)
+
+
+def _in_constant(member: Symbol, variable: Var, constant: Symbol, atom: Apply) -> Term:
+    wanted = atom.symbol == member and atom.arguments[-1] == variable
+    return Apply(constant, atom.arguments[:-1]) if wanted else atom

@@ -23,7 +23,9 @@ from msgspec import structs
 
 from accordant.deadline import time_left
 from accordant.finite.integers import has_computed_values, has_integers
+from accordant.model.membership import at_shared_sets
 from accordant.model.system import Axiom, Model, Property
+from accordant.model.term import conjunction
 from accordant.modelcheck.replay import ReplayError
 from accordant.prove.assumed import assumptions, work_of
 from accordant.prove.corollaries import Corollaries
@@ -88,9 +90,9 @@ def usable(model: Model, facts: Sequence[FactResult]) -> tuple[Axiom, ...]:
     """
     proved = {(fact.kind, fact.name) for fact in facts if isinstance(fact.verdict, FactProved)}
     return tuple(
-        Axiom(fact.name, fact.formula, "fact", fact.span)
+        Axiom(fact.name, conjunction((formula, *at_shared_sets(model, formula))), "fact", fact.span)
         for fact in model.facts
-        if fact.formula is not None
+        if (formula := fact.formula) is not None
         and ("fact", fact.name) in proved
         and all(("available", sort.name) in proved for sort in fact.vacuous_without)
     )
