@@ -469,7 +469,10 @@ class Counting:
             return z3.Not(self.each_quorum(False, variable, negation_normal(body, False), scope))
         self._inner += 1
         if self._inner > _SETS:
-            raise Unsupported(f"it mentions more than {_SETS} quorums at once")
+            raise Unsupported(
+                f"an inner quantifier over quorums has more than {_SETS} cases; "
+                "state it with fewer variables for nodes and sets"
+            )
         layout, outer = self.quorums[variable.sort], self.regions
         inside = {
             region: z3.Int(f"inner {self._inner} {index}")

@@ -193,10 +193,15 @@ class Nemesis:
         for node in nodes:
             with suppress(NodeDown):
                 await self._cluster.fail_disk(node, random.choice((0, random.randrange(40_000))))
-        for node in nodes:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(_DIE_SECONDS):
-                    await self._cluster.process(node).ended()
+        ended = [asyncio.ensure_future(self._cluster.process(node).ended()) for node in nodes]
+        try:
+            await asyncio.wait(ended, timeout=_DIE_SECONDS, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(
+                ended, timeout=self._length
+            )  # the rest may have nothing to write now
+        finally:
+            for waiting in ended:
+                waiting.cancel()
         await self._wait(random, self._length)
         for node in nodes:
             await self._cluster.restart(node)

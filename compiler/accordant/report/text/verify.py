@@ -390,11 +390,14 @@ def _reachability(report: Report, result: ObligationResult) -> Iterator[str]:
     name = result.obligation.name
     known = (*report.properties, *(r.marks for r in report.linearizabilities if r.marks))
     found = next((p.execution for p in known if p.property.name == name), None)
+    assert isinstance(result.verdict, Refuted)
     if isinstance(found, Reachable):
         steps = plural(len(found.trace.steps), "step")
         yield f"  Is a violation of {name} reachable? Yes, by an execution of {steps}."
+        if not result.verdict.counterexample.real:
+            yield "  That is another violation: this state needs quorums that cannot exist."
+            yield "  To exclude it, the proof needs a `fact` about these quorums."
         return
-    assert isinstance(result.verdict, Refuted)
     if isinstance(found, NotReached):
         yield f"  Is a violation of {name} reachable? No execution was found: {found.bound}."
     if not result.verdict.counterexample.real:
