@@ -178,37 +178,43 @@ def schedule(protocol: str, nodes: str, founders: str, *parts: list[Step]) -> di
     }
 
 
-# Scenarios do not reach messages with sets as large as these logs, so the steps are schedules.
-RAFTS = [
-    (
-        Case(
-            "etcd_raft",
-            "one_leader_per_term",
-            {"Server": 4},
-            "extend(voters(commit) - server)",
-            "extend({server})",
-        ),
-        schedule(
-            "EtcdRaft",
-            "abc",
-            "abc",
-            stand("a"),
-            collect_votes("a", "ab", 1, (0, 0)),
-            request("a", Remove=["a"]),
-            deliver(
-                "a",
-                "ab",
-                Append=[1, 2, [[1, 1], [2, 1]], [[1, "a"], [1, "b"], [1, "c"], [2, "a"]], 0, 0],
-            ),
-            deliver("a", "a", Ack=[1, 2]),
-            deliver("b", "a", Ack=[1, 2]),
-            [{"step": step, "node": "a"} for step in ("crash", "restart", "recover")],
-            stand("a"),
-            collect_votes("a", "a", 2, (1, 2)),
-            stand("b"),
-            collect_votes("b", "bc", 2, (1, 2)),
-        ),
-    ),
-]
+ETCD = Case(
+    "etcd_raft",
+    "one_leader_per_term",
+    {"Server": 4},
+    "extend(voters(commit) - server)",
+    "extend({server})",
+)
 
-ALL = [*CASES, *(case for case, _ in RAFTS)]
+# A scenario does not reach messages with sets as large as this log, so these steps are a schedule.
+TWO_LEADERS = schedule(
+    "EtcdRaft",
+    "abc",
+    "abc",
+    stand("a"),
+    collect_votes("a", "ab", 1, (0, 0)),
+    request("a", Remove=["a"]),
+    deliver(
+        "a",
+        "ab",
+        Append=[1, 2, [[1, 1], [2, 1]], [[1, "a"], [1, "b"], [1, "c"], [2, "a"]], 0, 0],
+    ),
+    deliver("a", "a", Ack=[1, 2]),
+    deliver("b", "a", Ack=[1, 2]),
+    [{"step": step, "node": "a"} for step in ("crash", "restart", "recover")],
+    stand("a"),
+    collect_votes("a", "a", 2, (1, 2)),
+    stand("b"),
+    collect_votes("b", "bc", 2, (1, 2)),
+)
+
+CCF = Case(
+    "ccf_raft",
+    "committed_prefixes_agree",
+    {"Server": 4},
+    "configs(log[:commit])[-1]",
+    "configs(log)[-1]",
+)
+
+PROVED = [*CASES, ETCD]
+ALL = [*PROVED, CCF]
