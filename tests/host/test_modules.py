@@ -32,6 +32,9 @@ def sizes(module: Module) -> dict[str, int]:
     return {name: PARAMETERS.get(name, 1) for name in names}
 
 
+DELIVERIES = {"Safra": 4}
+"""The messages of the shortest complete run, for protocols in which they are fewer than ten."""
+
 CASES = [*MODULES, module_of(ALL_CONSTRUCTS)]
 
 
@@ -62,12 +65,13 @@ async def run(module: Module, directory: Path) -> None:
         def delivered() -> int:
             return sum(sum(host.statistics.received.values()) for host in hosts.values())
 
-        while loop.time() < end or (delivered() < 10 and loop.time() < end + 20):
+        least = DELIVERIES.get(module.PROTOCOL, 10)
+        while loop.time() < end or (delivered() < least and loop.time() < end + 20):
             arrival = workload.next(random)
             if arrival is not None:
                 taken.append(hosts[arrival.node].request(arrival.request))
             await asyncio.sleep(0.01)
         assert any([await request for request in taken]) or not module.REQUESTS
-        assert delivered() >= 10
+        assert delivered() >= least
         assert not any(host.failed for host in hosts.values())
         assert not any(host.statistics.refused for host in hosts.values())

@@ -64,6 +64,7 @@ def replay(module: Module, lives: list[list[Line]]) -> Durable:
             module,
             json.dumps(
                 {name: facts[name] for name in ("protocol", "spec_sha256", "cluster", "parameters")}
+                | {"shared": facts.get("shared", {})}
                 | {"constants": {facts["node"]: facts["constants"]}}
                 | {"steps": [line["step"] for line in lines]}
             ),

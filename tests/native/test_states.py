@@ -13,9 +13,11 @@ import pytest
 from accordant.finite.priority import Rivals
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
+from accordant.finite.timed import has_ticks
 from accordant.model.system import Model
 from accordant.model.term import Sort
 from accordant.modelcheck.explicit.sample import instance
+from accordant.native.build import TooLarge
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.layout import Layout
 from accordant.native.source import write
@@ -46,6 +48,10 @@ def sizes_of(text: str) -> dict[str, int]:
 def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> None:
     model = model_of(name)
     start = instance(model)
+    if has_ticks(model):
+        with pytest.raises(TooLarge, match="has no clocks"):
+            write(model, start, rivals=rivals)
+        return
     program = write(model, start, rivals=rivals)
     layout, later, chance = program.layout, Rivals(model), random.Random(0)
     with Engine(program, ONE) as engine:
