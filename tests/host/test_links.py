@@ -111,7 +111,7 @@ async def test_kills_and_broken_connections(nodes: Nodes, seed: int) -> None:
             nodes[sender]._peers.abort()
     for receiver in ids:
         log, total = nodes[receiver].code, sum(len(sent[sender, receiver]) for sender in ids)
-        await eventually(lambda: len(log.log) >= total)  # noqa: B023
+        await eventually(lambda log=log, total=total: len(log.log) >= total)
         assert len(log.log) == total
         for sender in ids:
             items = sent[sender, receiver]

@@ -168,3 +168,23 @@ def test_an_older_runtime_is_refused(tmp_path: Path) -> None:
         assert "older runtime" in answer
 
     nodes.run(body)
+
+
+def test_a_pausing_node_stores_that_a_timer_fired_before_its_message_leaves(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise the timer fires again after a kill."""
+    module = loaded("tests/host/pausing.accord")
+    nodes, commits = Nodes(module, {}, tmp_path), []
+
+    async def body() -> None:
+        await nodes.start("c1")
+        host = nodes["c1"]
+        await host.request(module.Wait())
+        steps, before = host._steps, host._steps._store.commits
+        monkeypatch.setattr(host._peers, "send", lambda *_: commits.append(steps._store.commits))
+        steps._timers.skip(61)
+        await host.request(module.Count())  # in one batch with the timeout
+        assert commits == [before + 1]
+
+    nodes.run(body)

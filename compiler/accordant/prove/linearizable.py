@@ -11,6 +11,7 @@ import dataclasses
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TypeAlias
 
 from msgspec.structs import replace
@@ -68,7 +69,7 @@ def with_objects(
         with suppress(OutOfTime):
             result = limited(
                 deadline.remaining,
-                lambda c=claim, s=scenario: decide_scenario(model, c, s, seconds()),  # type: ignore[misc]
+                partial(decide_scenario, model, claim, scenario, seconds()),
             )
         shown.append(result or ScenarioResult(scenario, Unknown("out of time")))
     results = [_result(model, c, report, shown, options, progress, seconds) for c in claims]

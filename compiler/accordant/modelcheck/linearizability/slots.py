@@ -16,6 +16,7 @@ no blanks, which would break the symmetry of an instance.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import combinations_with_replacement
 from typing import TypeAlias
 
@@ -203,7 +204,7 @@ class _Slots:
             (
                 self._is(slot, output),
                 *(
-                    self._matches(field, lambda row, i=i: self._stored(slot, output, i, row))  # type: ignore[misc]
+                    self._matches(field, partial(self._stored, slot, output, i))
                     for i, field in enumerate(effect.fields)
                     if keyed or output.fields[i].name != self._claim.by
                 ),
