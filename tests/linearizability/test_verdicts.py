@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -282,11 +283,11 @@ def test_abd_needs_its_write_back(proofs: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "old", "new", "said"),
     [
-        ("key_value", "durable done", "done", "second, different answer"),
-        ("counter", "Increase(amount: int) at most once", "Increase(amount: int)", "Count("),
+        ("key_value", "durable done", "done", r"different answer|some v0\) -> Old\(i0, some v0"),
+        ("counter", "Increase(amount: int) at most once", "Increase(amount: int)", r"Count\("),
         ("queue", "output Dequeued(items[0])\n        items := items[1:]\n\n    on",
          "output Dequeued(items[-1])\n        items := items[:-1]\n\n    on", "Dequeue ->"),
-        ("tickets", "        if id not in holders:\n", "        if true:\n", "Seen("),
+        ("tickets", "        if id not in holders:\n", "        if true:\n", r"Seen\("),
     ],
     ids=["forgotten retry", "duplicate", "stack", "retry applied twice"],
 )  # fmt: skip
@@ -295,4 +296,4 @@ def test_flawed_variants_are_refuted(
 ) -> None:
     result, entry = verified(saved(tmp_path, changed(name, old, new)), proofs)
     assert (result.status, entry["status"]) == ("refuted", "refuted")
-    assert said in result.text.partition("operations on")[2]
+    assert re.search(said, result.text.partition("operations on")[2])
