@@ -1,0 +1,1 @@
+"""Public specs from other languages, rewritten in Accordant, with their verdicts."""
