@@ -16,10 +16,10 @@ if TYPE_CHECKING:
 class VerifyOptions:
     """How to verify. Times are in seconds.
 
-    `only`: names of facts, properties, assertions and actions. Of a property that is named all that
-    its proof leans on is proved as well; what an action keeps is only shown to be kept.
-    `search`: whether to look for executions of what fails; what would make a proof
-    hollow is looked for wherever there is a proof. `instances`: whether to decide scenarios,
+    `only`: names of facts, properties, assertions and actions. A named property is proved with its
+    dependencies; a named action is only shown to preserve the properties.
+    `search`: whether to search for counterexamples to failed claims. Every proof is checked for
+    vacuity regardless. `instances`: whether to decide scenarios,
     `possible` and `eventually`, which small instances do; without `search` only if the rest is
     proved.
     `glance`: how long to look for an execution of each claim, if that is less than for a scenario.
