@@ -270,6 +270,18 @@ def shared_fields(module: Module) -> Mapping[str, str]:
     return found
 
 
+def optional_table(module: Module, name: str) -> Mapping[str, Any] | None:
+    """Return a table that not every module has."""
+    found: Mapping[str, Any] | None = _optional(module, name, Mapping)
+    return found
+
+
+def field_defaults(module: Module) -> dict[type, Mapping[str, object]]:
+    """Return the declared defaults of fields, by class and by the field's Python name."""
+    table = optional_table(module, "DEFAULTS") or {}
+    return {getattr(module, class_): defaults for class_, defaults in table.items()}
+
+
 def _optional(module: Module, name: str, kind: type) -> Any:
     """Return a table that not every module has. Its name yields to those of the spec's classes."""
     names = vars(module)
