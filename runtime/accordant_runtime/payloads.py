@@ -167,7 +167,7 @@ def _default(value: object, factory: Any) -> object:
 
 
 def _imported(name: str) -> Iterator[type]:
-    """Yield the classes of that name which imported modules define, outside Python and Accordant."""
+    """Yield the classes of that name in imported modules, except Python's and Accordant's."""
     path = name.split(".")
     for place, module in list(sys.modules.items()):
         if not issubclass(type(module), ModuleType):
@@ -307,7 +307,7 @@ def pack(value: Any) -> Any:
     if isinstance(value, bytes | bytearray | memoryview) and value[: len(PREFIX)] == PREFIX:
         return PREFIX + _write(bytes(value))
     # None and NaN are left for the caller's type check to refuse.
-    if value is None or type(value) is float or _is_plain(value, _PLAIN_DEPTH):
+    if value is None or _is_plain(value, _PLAIN_DEPTH):
         return value
     return PREFIX + encode(value)
 
@@ -319,7 +319,7 @@ def _is_plain(value: object, room: int) -> bool:
         return int(value) in PACKED
     if isinstance(value, tuple):
         return room > 0 and all(_is_plain(part, room - 1) for part in value)
-    return isinstance(value, float) and math.isfinite(value)
+    return isinstance(value, float)
 
 
 def unpack(value: Any) -> Any:

@@ -383,7 +383,7 @@ def test_a_request_that_does_not_fit_is_refused_and_changes_nothing(tmp_path: Pa
             listener=sockets["p1"],
             options=Options(message_limit=1000),
         ) as host:
-            unfit: tuple[object, ...] = (None, [], 2**64, b"x" * 501, float("nan"))
+            unfit: tuple[object, ...] = (None, object(), [object()], b"x" * 501, float("nan"))
             for value in unfit:
                 with pytest.raises(RequestError):
                     host.request(PAXOS.Propose(value))

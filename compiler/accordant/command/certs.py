@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 from accordant_runtime.host.certificates import (
     CertificateError,
+    make_admin,
     make_authority,
     make_client,
     make_node,
@@ -21,6 +22,7 @@ def run(options: argparse.Namespace) -> int:
         "init": _init,
         "node": _node,
         "client": _client,
+        "admin": _client,
     }[options.what]
     try:
         make(options)
@@ -46,6 +48,7 @@ def _node(options: argparse.Namespace) -> None:
 
 
 def _client(options: argparse.Namespace) -> None:
+    make = make_admin if options.what == "admin" else make_client
     for name in options.names:
-        make_client(options.directory, name, days=options.days)
-        print(f"{options.directory / f'{name}.pem'}: the certificate of client {name}")
+        make(options.directory, name, days=options.days)
+        print(f"{options.directory / f'{name}.pem'}: the certificate of {options.what} {name}")

@@ -29,6 +29,7 @@ def run(options: argparse.Namespace) -> int:
             sys.stdout.write(f"created the data of {options.id}; now start it without --init\n")
             return 0
         settings = Options(insecure_listen=options.insecure_listen, trace=options.trace)
+        settings = replace(settings, serve_clients=options.serve_clients)
         if options.outbox_limit is not None:
             settings = replace(settings, outbox_limit=options.outbox_limit * 1024 * 1024)
         return run_node(

@@ -299,6 +299,9 @@ def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "--insecure-listen",
         "allow listening without TLS on an address that other machines can reach",
     )
+    parser.flag(
+        "--serve-clients", "let holders of client certificates make requests and see outputs"
+    )
     parser.count(
         "--outbox-limit", "MiB of unacknowledged fifo and reliable messages per peer (default 256)"
     )
@@ -317,6 +320,7 @@ def _certs_options(commands: argparse._SubParsersAction[Parser]) -> None:
         ("init", "create a certificate authority (CA): ca.pem and ca-key.pem", None),
         ("node", "create node certificates, signed by the CA", "NODE"),
         ("client", "create client certificates, signed by the CA", "CLIENT"),
+        ("admin", "create administrator certificates, signed by the CA", "ADMIN"),
     ):
         kind = kinds.add_parser(what, help=text, description=text[0].upper() + text[1:] + ".")
         kind.add_argument("directory", type=Path, metavar="DIRECTORY")

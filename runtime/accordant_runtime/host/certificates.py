@@ -23,7 +23,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from accordant_runtime.host.config import TlsFiles
-from accordant_runtime.host.tls import CLIENT_URI, NODE_URI
+from accordant_runtime.host.tls import ADMIN_URI, CLIENT_URI, NODE_URI
 
 AUTHORITY: Final = "ca"
 DEFAULT_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
@@ -80,6 +80,12 @@ def make_client(directory: Path, name: str, *, days: int = DEFAULT_DAYS) -> None
     Its files are called after the client, as a node's are: no two of them have the same name.
     """
     names = [x509.UniformResourceIdentifier(CLIENT_URI + _checked(name))]
+    _signed(directory, name, names, [ExtendedKeyUsageOID.CLIENT_AUTH], days)
+
+
+def make_admin(directory: Path, name: str, *, days: int = DEFAULT_DAYS) -> None:
+    """Make the certificate of an administrator: a client that may ask nodes for any operation."""
+    names = [x509.UniformResourceIdentifier(ADMIN_URI + _checked(name))]
     _signed(directory, name, names, [ExtendedKeyUsageOID.CLIENT_AUTH], days)
 
 

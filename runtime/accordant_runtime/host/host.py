@@ -37,6 +37,7 @@ from accordant_runtime.host.addresses import check_addresses
 from accordant_runtime.host.admission import Admission
 from accordant_runtime.host.application import Application, NoApplication, forgets, stores_outputs
 from accordant_runtime.host.application import HostError as HostError
+from accordant_runtime.host.bridge import Bridge
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.copies import Copies
 from accordant_runtime.host.creation import open_data
@@ -49,10 +50,12 @@ from accordant_runtime.host.links import Links, durable_kinds
 from accordant_runtime.host.listening import bind
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.host.node_clock import NodeClock, SystemClock
+from accordant_runtime.host.operations import OPERATIONS
 from accordant_runtime.host.peer import Limits
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.requests import Answers, Requests
 from accordant_runtime.host.restarts import PAUSED, beginning, paused_state, resume
+from accordant_runtime.host.sessions import Sessions
 from accordant_runtime.host.staging import Staging
 from accordant_runtime.host.statistics import MetricsServer, Statistics, Variables
 from accordant_runtime.host.steps import Steps
@@ -88,7 +91,8 @@ class Options:
     a larger message goes in pieces of that size, up to `message_limit`. `waiting_limit` and
     `disconnected_limit` bound what waits for a peer with and without a connection to it, small
     messages and large ones each for themselves (host/peer.py). `outbox_limit` bounds the
-    unacknowledged fifo and reliable messages to each node (host/links.py).
+    unacknowledged fifo and reliable messages to each node (host/links.py). `serve_clients` lets
+    clients make requests and see outputs, which otherwise only administrators may.
     """
 
     insecure_listen: bool = False
@@ -100,6 +104,7 @@ class Options:
     batch_limit: int = 1000
     inbox_limit: int = 20_000
     outbox_limit: int = 256 * 1024 * 1024
+    serve_clients: bool = False
 
 
 DEFAULT_OPTIONS: Final = Options()
@@ -152,6 +157,8 @@ class Host:
         self._tls = config.tls
         self._data = data
         self._application: Application = NoApplication() if application is None else application
+        self.bridge = Bridge(module, self._application)
+        self._sessions = Sessions(self, OPERATIONS)
         self._listener = listener
         self._open_store = open_store
         self._random = random
@@ -167,7 +174,7 @@ class Host:
             frame_limit=options.frame_limit,
             message_limit=options.message_limit,
         )
-        self._requests = Requests(module, members)
+        self.requests = Requests(module, members)
         self._answers = Answers(module, members, options.message_limit // 2)
         self._staging: Staging | None = None
         self._steps: Steps | None = None
@@ -287,12 +294,13 @@ class Host:
             once={class_ for class_, link in links(module).items() if link.once},
             strict=bool(assumed(module, self.cluster)),
         )
+        self._peers.adopt = self._sessions.adopt
         outbox, mark = self._outputs(store)
         self._steps = steps = Steps(
             loop,
             self,
             store,
-            self._application,
+            self.bridge,
             self._answers.check,
             self._peers,
             self._codec.encode,
@@ -387,7 +395,9 @@ class Host:
             raise self._error()
 
     def _error(self) -> HostError:
-        """Return what callers of a failed node get."""
+        """Return what callers of a node that has ended get."""
+        if self._failure is None:
+            return HostError(f"{self.id} has stopped")
         error = HostError(f"{self.id}: {str(self._failure) or repr(self._failure)}")
         error.__cause__ = self._failure
         return error
@@ -434,6 +444,7 @@ class Host:
         if peers is not None:
             self._peers = None
             await peers.close(abruptly=not graceful)
+        await self._sessions.close()
         if self._listener is not None:
             self._listener.close()
         if self._metrics is not None:
@@ -514,6 +525,7 @@ class Host:
                 self._abandon(future)
         if self._steps is not None:
             self._steps.halt(self._abandon)
+        self.bridge.abandon(self._error)
         if self._peers is not None:
             self._peers.stop_accepting()
 
@@ -534,9 +546,10 @@ class Host:
         """Where the application listens for clients."""
         return None if self.config.clients is None else str(self.config.clients)
 
-    def request(self, request: Message) -> asyncio.Future[bool]:
-        """Queue a request; see `Node.request`."""
-        request, size = self._requests.normalize(request, self.options.message_limit // 2)
+    def request(self, request: Message, *, packed: bool = False) -> asyncio.Future[bool]:
+        """Queue a request, whose payloads may be `packed` already; see `Node.request`."""
+        limit = self.options.message_limit // 2
+        request, size = self.requests.normalize(request, limit, packed=packed)
         future: asyncio.Future[bool] = self._loop.create_future()
         steps = self._steps
         if steps is None or not steps.running:

@@ -30,6 +30,7 @@ from accordant_runtime.host.config import Address
 from accordant_runtime.host.peer import Limits, Peer
 from accordant_runtime.host.statistics import Statistics
 from accordant_runtime.host.tls import certified
+from accordant_runtime.wire.calls import CLIENT
 from accordant_runtime.wire.frames import BYTES, FIRST_MESSAGE, REFUSAL, FrameError, FrameReader
 from accordant_runtime.wire.hello import (
     DISK,
@@ -138,12 +139,12 @@ class Connection(asyncio.Protocol):
         if self.closed.done():  # it had to make room before it was there
             transport.abort()
             return
-        _tune(transport.get_extra_info("socket"))
+        tune(transport.get_extra_info("socket"))
         self._timeout = peers.loop.call_later(HANDSHAKE_SECONDS, self._refuse, "handshake", _SLOW)
         if peers.server_tls is not None:
             self._certified = certified(transport.get_extra_info("peercert"))
-            if self._certified is None:
-                self._refuse("certificate", "its certificate is not a node certificate")
+            if self._certified is None and self._expected is not None:
+                self._refuse("certificate", _NO_NODE)
                 return
             if self._expected is not None and self._certified != self._expected.id:
                 self._refuse("certificate", f"its certificate is for {self._certified}")
@@ -262,6 +263,14 @@ class Connection(asyncio.Protocol):
                     return
                 self._welcome(peer)
                 break
+            if kind == CLIENT and self._expected is None and self._peers.adopt is not None:
+                self._peers.adopt(self.transport, body)
+                del self.transport  # it is the client's session's now
+                self._end()
+                return
+            if self._peers.server_tls is not None and self._certified is None:
+                self._refuse("certificate", _NO_NODE)
+                return
             hello = decode_handshake(kind, body)
             if isinstance(hello, str):
                 self._refused(hello)
@@ -379,6 +388,7 @@ class Connection(asyncio.Protocol):
             self.closed.set_result(None)
 
 
+_NO_NODE: Final = "its certificate is not a node certificate"
 _SLOW: Final = f"no handshake within {HANDSHAKE_SECONDS:g} s"
 
 
@@ -404,6 +414,7 @@ class Peers:
     ) -> None:
         """`once` are the messages whose copies count; `strict` refuses the older handshake."""
         self.services: list[Service] = []
+        self.adopt: Callable[[asyncio.Transport, bytes], None] | None = None  # takes clients
         self.strict = strict
         self._once = once
         self.loop = loop
@@ -639,7 +650,7 @@ def _same(connection: Connection) -> Connection:
     return connection
 
 
-def _tune(sock: Any) -> None:
+def tune(sock: Any) -> None:
     """Have the system notice a peer that has vanished without a word, and queue little itself."""
     if sock is None or sock.family not in (socket.AF_INET, socket.AF_INET6):
         return

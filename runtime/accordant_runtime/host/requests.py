@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from accordant_runtime.boundary import Boundary
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.integers import show
+from accordant_runtime.payloads import PayloadError
 from accordant_runtime.types import Types
 from accordant_runtime.wire.messages import Checker
 from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT
@@ -21,6 +23,7 @@ class Requests:
 
     def __init__(self, module: Module, members: Nodes) -> None:
         self._module = module
+        self._boundary = Boundary(module)
         self._types = types = Types(module)
         self._checkers = {
             class_: Checker(types.of_class(class_), members) for class_ in module.REQUESTS.values()
@@ -34,8 +37,13 @@ class Requests:
         """
         return self.normalize(request, limit)[1]
 
-    def normalize(self, request: Message, limit: int = LARGEST) -> tuple[Message, int]:
-        """Return an equal request of exactly the declared types, and its size; see `size`."""
+    def normalize(
+        self, request: Message, limit: int = LARGEST, *, packed: bool = False
+    ) -> tuple[Message, int]:
+        """Return the request with exactly the declared types, and its size; see `size`.
+
+        Its payloads are packed, unless they are `packed` already.
+        """
         checker = self._checkers.get(type(request))
         if checker is None:
             name = type(request).__name__
@@ -44,16 +52,16 @@ class Requests:
                 text += f": its class is from another copy of the module; use `node.module.{name}`"
             raise RequestError(text)
         try:
-            return checker.normalize(request, limit)
-        except UnfitError as error:
+            return checker.normalize(request if packed else self._boundary.pack(request), limit)
+        except (UnfitError, PayloadError) as error:
             raise RequestError(str(error)) from None
 
-    def check(self, node: NodeId, role: str, request: Message) -> Message:
+    def check(self, node: NodeId, role: str, request: Message, *, packed: bool = False) -> Message:
         """Raise `RequestError` if a node of `role` cannot be given a request, or never takes it.
 
         One that it takes in another state only is none of these. Returns it normalized.
         """
-        request, _ = self.normalize(request)
+        request, _ = self.normalize(request, packed=packed)
         takes = [
             name
             for name, class_ in self._module.ROLES.items()
@@ -73,11 +81,12 @@ class Answers:
 
     def __init__(self, module: Module, members: Nodes, limit: int = LARGEST) -> None:
         self._limit = limit
+        self._pack = Boundary(module).pack_answer
         self._checkers = {name: Checker(s, members) for name, s in Types(module).answers().items()}
 
     def check(self, name: str, answer: object) -> object:
         """Return the answer to a question, normalized; `RequestError` if its type is wrong."""
         try:
-            return self._checkers[name].normalize(answer, self._limit)[0]
-        except UnfitError as error:
+            return self._checkers[name].normalize(self._pack(name, answer), self._limit)[0]
+        except (UnfitError, PayloadError) as error:
             raise RequestError(f"the answer to {name}: {error}") from None

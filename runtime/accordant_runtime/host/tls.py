@@ -18,6 +18,12 @@ from accordant_runtime.host.config import Address, ConfigError, TlsFiles
 
 NODE_URI: Final = "accordant:node:"
 CLIENT_URI: Final = "accordant:client:"
+ADMIN_URI: Final = "accordant:admin:"
+
+NODE: Final = "node"
+CLIENT: Final = "client"
+ADMIN: Final = "admin"
+"""The kinds of certificates."""
 
 
 def server_context(files: TlsFiles, node: NodeId) -> ssl.SSLContext:
@@ -30,7 +36,12 @@ def dial_context(files: TlsFiles, node: NodeId) -> ssl.SSLContext:
     return _context(ssl.PROTOCOL_TLS_CLIENT, files, node)
 
 
-def _context(protocol: Any, files: TlsFiles, node: NodeId) -> ssl.SSLContext:
+def client_context(files: TlsFiles, name: str) -> ssl.SSLContext:
+    """Return the context of the client, administrator or node whose certificate is `name`.pem."""
+    return _context(ssl.PROTOCOL_TLS_CLIENT, files, name, "client")
+
+
+def _context(protocol: Any, files: TlsFiles, node: NodeId, kind: str = NODE) -> ssl.SSLContext:
     context = ssl.SSLContext(protocol)
     context.check_hostname = False  # whom the certificate is for is checked by `certified`
     context.verify_mode = ssl.CERT_REQUIRED
@@ -39,7 +50,7 @@ def _context(protocol: Any, files: TlsFiles, node: NodeId) -> ssl.SSLContext:
     certificate, key = files.certificate(node), files.key(node)
     for path in (certificate, key):
         if not path.exists():
-            raise ConfigError(f"{path} is missing; `accordant certs node` creates it")
+            raise ConfigError(f"{path} is missing; `accordant certs {kind}` creates it")
     _load(certificate, lambda: context.load_cert_chain(certificate, key))
     return context
 
@@ -91,6 +102,17 @@ def certified(certificate: Mapping[str, Any] | None) -> str | None:
         if kind == "URI" and value.startswith(NODE_URI)
     ]
     return nodes[0] if len(nodes) == 1 else None
+
+
+def holder(certificate: Mapping[str, Any] | None) -> tuple[str, str] | tuple[None, None]:
+    """Return the kind of a certificate and the name in it, if it has exactly one of each."""
+    found = [
+        (kind, value.removeprefix(prefix))
+        for form, value in (certificate or {}).get("subjectAltName", ())
+        for kind, prefix in ((NODE, NODE_URI), (CLIENT, CLIENT_URI), (ADMIN, ADMIN_URI))
+        if form == "URI" and value.startswith(prefix)
+    ]
+    return found[0] if len(found) == 1 else (None, None)
 
 
 def is_loopback(address: Address) -> bool:

@@ -1,0 +1,83 @@
+"""The client protocol: operations that a client asks of one node, on the node's peer address.
+
+A client's first frame has the kind `CLIENT`, where a peer's has `HELLO`. Every frame has that kind
+and a JSON object as its body:
+
+    client: {"version": 1}
+    node:   {"node", "role", "protocol", "spec", "access"}, or an error without "id"
+    client: {"id": 7, "operation": "request", "arguments": {…}}, or {"id": 7} to cancel it
+    node:   any number of {"id": 7, "item": …}, then {"id": 7, "result": …}
+            or {"id": 7, "error": CODE, "message": …}
+
+Operations run concurrently, and start in the order in which they were sent. host/operations.py has
+their table.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any, ClassVar, Final
+
+from accordant_common.errors import AccordantError
+
+from accordant_runtime.wire.frames import FrameError, frame
+
+CLIENT: Final = 15
+VERSION: Final = 1
+LIMIT: Final = 32 * 1024 * 1024
+"""The largest frame after the handshake."""
+
+
+class ClientError(AccordantError):
+    """An operation on a node has failed. `code` names the class on the wire."""
+
+    code: ClassVar[str] = "failed"
+
+
+class AccessDenied(ClientError):
+    """The client's certificate, or its lack of one, does not permit the operation."""
+
+    code = "denied"
+
+
+class Unavailable(ClientError, ConnectionError):
+    """The node cannot be reached or is overloaded. The operation was not started."""
+
+    code = "unavailable"
+
+
+class Disconnected(ClientError, ConnectionError):
+    """The connection ended during an operation, which may or may not have taken effect."""
+
+    code = "disconnected"
+
+
+class OutputsMissed(ClientError):
+    """A client's stream of outputs has a gap. Iterating again continues after it."""
+
+    code = "missed"
+
+
+class RequestIgnored(ClientError):
+    """No handler took a request in the node's current state, so it had no effect."""
+
+    code = "ignored"
+
+
+def encode(body: dict[str, Any]) -> bytes:
+    """Return the frame of an object; `ClientError` if it is too large."""
+    data = json.dumps(body, separators=(",", ":")).encode()
+    if len(data) >= LIMIT - 2:
+        raise ClientError(f"{len(data)} bytes exceed the client protocol's limit of {LIMIT}")
+    return frame(CLIENT, data)
+
+
+def decode(kind: int, body: bytes) -> dict[str, Any]:
+    """Return the object in a frame; `FrameError` if it holds none."""
+    try:
+        found = json.loads(body) if kind == CLIENT else None
+    except (ValueError, RecursionError):
+        found = None
+    if not isinstance(found, dict) or type(found.get("id", 0)) is not int:
+        raise FrameError(f"a frame of kind {kind} that is not of the client protocol")
+    return found
