@@ -80,7 +80,7 @@ def complete_cluster(module: Module, fields: Mapping[str, Any], shared: Mapping[
     defaults: dict[str, Any] = {}
     for name, constant in missing.items():
         match constant.arguments, constant.result:
-            case (), SetShape(element=NodeShape() as member):
+            case (), SetShape(element=NodeShape() as member) if not constant.has_default:
                 defaults[name] = frozenset(every(member, ids) or ())
             case _ if not constant.optional and all(ids.values()):
                 defaults[name] = _shared_drawer(constant, ids, Pool())(random)

@@ -37,11 +37,12 @@ class SharedConstant:
     field: str
     arguments: tuple[Shape, ...]
     result: Shape
+    has_default: bool = False
 
     @property
     def optional(self) -> bool:
         """Whether it may be left out: a function to a role defaults to round robin."""
-        return bool(self.arguments) and isinstance(self.result, NodeShape)
+        return self.has_default or (bool(self.arguments) and isinstance(self.result, NodeShape))
 
     @property
     def key(self) -> Shape:
@@ -61,7 +62,11 @@ def shared_constants(module: Module) -> dict[str, SharedConstant]:
     """Return the shared constants of a module, by their names in the spec."""
     fields = shared_fields(module)
     shapes = Types(module).shared() if fields else {}
-    return {name: SharedConstant(field, *shapes[field]) for name, field in fields.items()}
+    declared = module.Cluster.__dataclass_fields__ if fields else {}
+    return {
+        name: SharedConstant(field, *shapes[field], has_default=declared[field].default is ...)
+        for name, field in fields.items()
+    }
 
 
 def shared_value(module: Module, cluster: Any, name: str, *arguments: object) -> Any:

@@ -172,6 +172,18 @@ class Variable(Placed, frozen=True):
     arity: int = 0  # of a constant function
 
 
+class Default(Struct, frozen=True):
+    """The default of a field, or (`owner` is empty) of a shared constant in a deployment.
+
+    `owner` is a message, request, output or record, or `Union.Case`. A field's default is a
+    literal, and is already filled in wherever a value is made.
+    """
+
+    owner: str
+    name: str
+    value: Expression
+
+
 class ProtocolParameter(Placed, frozen=True):
     """`parameter f: assumption`: a whole number, 0 or more, of which `assumption` holds."""
 
@@ -1490,6 +1502,8 @@ class Protocol(Placed, frozen=True):
     constants: tuple[Variable, ...] = ()  # shared by all nodes
     objects: tuple[Role, ...] = ()
     linearizables: tuple[Linearizable, ...] = ()
+    defaults: tuple[Default, ...] = ()
+    previous: tuple[str, ...] = ()  # the paths of `upgrades from`, relative to the spec
 
 
 def walk(node: object) -> Iterator[object]:

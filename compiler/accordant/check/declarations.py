@@ -8,7 +8,7 @@ one an enum or union, and variables, timers and states one a role.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, TypeGuard
 
@@ -62,6 +62,18 @@ class Declarations:
     byzantine: dict[str, tree.ByzantineDeclaration] = field(default_factory=dict)  # by role
     uses: Uses = field(default_factory=Uses)
     files: dict[Source, Span] = field(default_factory=dict)  # imported, and by which `import`
+    # The declarations that have a field with a default, named as in `checked.Default`.
+    with_defaults: list[tuple[str, tuple[tree.Parameter, ...]]] = field(default_factory=list)
+
+    def defaulted(self, name: str, fields: Sequence[str]) -> dict[str, tree.Parameter]:
+        """Return the fields with a default of what has this name and these fields."""
+        return {
+            one.name.text: one
+            for owner, own in self.with_defaults
+            if owner.rpartition(".")[2] == name and [f.name.text for f in own] == list(fields)
+            for one in own
+            if one.default is not None
+        }
 
     def roles(self) -> list[tree.RoleDeclaration]:
         """Return the roles, in source order."""
@@ -245,6 +257,9 @@ def gather(protocol: tree.Protocol, diagnostics: Diagnostics) -> Declarations:
                 _gather_role(declaration, diagnostics)
             case _:
                 pass
+    found.with_defaults += (
+        (owner, fields) for owner, fields in _with_fields(found) if any(f.default for f in fields)
+    )
     _note_purposes(found, diagnostics)
     for role in (*found.roles(), *found.objects()):
         for variable in role.variables:
@@ -259,6 +274,17 @@ def gather(protocol: tree.Protocol, diagnostics: Diagnostics) -> Declarations:
             elif (first := found.names.get(name.text)) is not None:
                 duplicate(name, first.name, kind_of(first), diagnostics)
     return found
+
+
+def _with_fields(found: Declarations) -> Iterator[tuple[str, tuple[tree.Parameter, ...]]]:
+    for name, declaration in found.names.items():
+        match declaration:
+            case tree.UnionDeclaration(cases=cases):
+                yield from ((f"{name}.{case.name.text}", case.fields) for case in cases)
+            case tree.RecordDeclaration() | tree.SignatureDeclaration(result=None):
+                yield name, declaration.fields
+            case _:
+                pass
 
 
 def _note_purposes(found: Declarations, diagnostics: Diagnostics) -> None:

@@ -287,6 +287,11 @@ class _HandlerCheck:
         fields: tuple[checked.Field, ...],
         declared: Span,
     ) -> tuple[checked.Pattern, ...]:
+        defaulted = code.symbols.declarations.defaulted(name, [f.name for f in fields])
+        rest = fields[len(node.patterns) :]
+        if rest and all(f.name in defaulted for f in rest):
+            given = self._patterns(code, node, name, fields[: len(node.patterns)], declared)
+            return (*given, *(checked.IgnorePattern(f.type) for f in rest))
         if len(node.patterns) != len(fields):
             parameters = tuple((f.name, f.type) for f in fields)
             code.wrong_count(name, parameters, len(node.patterns), node.span, declared)

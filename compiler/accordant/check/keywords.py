@@ -7,18 +7,19 @@ sense that way: `name` is in scope, and the parameter at that position is a `boo
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol, TypeVar, cast
 
 from msgspec.structs import replace
 
 from accordant.check.suggestions import listing, suggest_or_list
 from accordant.check.symbols import Symbols
 from accordant.check.types import BOOL, Type
-from accordant.diagnostics import Code, Span
+from accordant.diagnostics import Code, Source, Span
 from accordant.syntax import tree
 
 _Argument = TypeVar("_Argument", tree.Expression, "tree.Expression | None")
 _CONNECTIVES = ("and", "or", "implies", "iff")
+_LEFT_OUT = Span(Source("", ""), 1, 1, 1, 1)
 
 
 class _Place(Protocol):
@@ -65,7 +66,8 @@ def in_order(
 ) -> tuple[_Argument, ...] | None:
     """Return the arguments of a call by position; None after an error.
 
-    `compares`: an argument that can be read both ways is a comparison.
+    `compares`: an argument that can be read both ways is a comparison. A field with a default that
+    is left out becomes a `_` of which `is_left_out` holds.
     """
     names = [parameter for parameter, _ in parameters]
     keywords = [as_keyword(argument) for argument in arguments]
@@ -87,8 +89,15 @@ def in_order(
     if positional:
         for keyword in ambiguous:
             _warn(place, keyword, compares)
+    left_out = {
+        field: cast("_Argument", tree.NameExpression(tree.Name("_", _LEFT_OUT), span))
+        for field in place.symbols.declarations.defaulted(name, names)
+    }
     if first == len(arguments) or (positional and compares):
-        return arguments
+        rest = names[len(arguments) :]
+        return (
+            (*arguments, *map(left_out.__getitem__, rest)) if {*rest} <= {*left_out} else arguments
+        )
     given: dict[str, _Argument] = dict(zip(names, arguments[:first], strict=False))
     for argument, keyword in zip(arguments[first:], keywords[first:], strict=True):
         if keyword is None:
@@ -108,12 +117,18 @@ def in_order(
             return None
         place.symbols.declarations.note_part(label, name)
         given[label.text] = keyword.value
+    given = left_out | given
     if missing := [parameter for parameter in names if parameter not in given]:
         message = f"`{name}` also needs {listing(missing)}"
-        help_ = f"there are no default values: add `{', '.join(f'{m}=…' for m in missing)}`"
+        help_ = f"there is no default value: add `{', '.join(f'{m}=…' for m in missing)}`"
         place.error(Code.WRONG_ARGUMENT_COUNT, message, span, help_)
         return None
     return tuple(given[parameter] for parameter in names)
+
+
+def is_left_out(argument: tree.Expression) -> bool:
+    """Whether `in_order` has put this in the place of a field with a default."""
+    return isinstance(argument, tree.NameExpression) and argument.name.span is _LEFT_OUT
 
 
 def _warn(place: _Place, keyword: tree.KeywordArgument, compares: bool) -> None:

@@ -16,6 +16,7 @@ from accordant.check import arithmetic, checked, clocks, links, objects
 from accordant.check.byzantine import check_speaks_of_correct_nodes, most_faulty
 from accordant.check.constants import assumption
 from accordant.check.declarations import Declarations, gather
+from accordant.check.defaults import Defaults
 from accordant.check.expressions import Expressions
 from accordant.check.facts import fact
 from accordant.check.failure import ERROR, broken
@@ -143,6 +144,8 @@ class _ProtocolCheck:
         self.symbols.definition = self._definition
         self._routines = Routines(self.symbols)
         self.symbols.routine = self._routines.get
+        self._defaults = Defaults(self.symbols)
+        self.symbols.default = self._defaults.of_field
         self._definitions: dict[str, checked.Definition | None] = {}
         self._open: list[str] = []  # definitions whose bodies are being checked
 
@@ -171,6 +174,7 @@ class _ProtocolCheck:
             if p.kind != "linearizable"
         ]
         scenarios = [scenario(self.symbols, d) for d in self.declarations.scenarios.values()]
+        defaults = self._defaults.finish()
         self._routines.finish()
         definitions = tuple(
             found
@@ -207,8 +211,11 @@ class _ProtocolCheck:
             constants=tuple(self.symbols.constants.values()),
             objects=specifications,
             linearizables=tuple(self.symbols.claims),
+            defaults=defaults,
+            previous=tuple(one.path for one in self.protocol.previous),
         )
-        del self.symbols.definition, self.symbols.routine  # cycles would wait for the collector
+        # Cycles would wait for the collector.
+        del self.symbols.definition, self.symbols.routine, self.symbols.default
         return result
 
     # --- types and signatures ---

@@ -416,10 +416,18 @@ class Surroundings(ABC):
             for argument in arguments:
                 self.infer(argument, ERROR)
             return tuple(failure(span) for _ in parameters)
-        return tuple(
-            self.check(argument, type_)
-            for argument, (_, type_) in zip(arguments, parameters, strict=True)
-        )
+        found = []
+        for argument, (field, type_) in zip(arguments, parameters, strict=True):
+            if not keywords.is_left_out(argument):
+                found.append(self.check(argument, type_))
+                continue
+            fields = self.symbols.declarations.defaulted(name, [p for p, _ in parameters])
+            default = self.symbols.default(fields[field])
+            if default is not None and default.type != type_:  # a timer or function of that name
+                message = f"`{name}` also needs `{field}`"
+                default = self.error(Code.WRONG_ARGUMENT_COUNT, message, span)
+            found.append(default or failure(span))
+        return tuple(found)
 
     def wrong_count(
         self,

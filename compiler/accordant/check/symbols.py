@@ -55,6 +55,7 @@ class Symbols:
     routine: Callable[
         [Routine, RoleType | None, Span], checked.Function | checked.Procedure | None
     ] = field(default=lambda _declaration, _role, _use: None)
+    default: Callable[[tree.Parameter], checked.Expression | None] = field(default=lambda _: None)
     numbers: count[int] = field(default_factory=lambda: count(1))
     warnings: dict[str, Diagnostic] = field(default_factory=dict)
     _known_everywhere: dict[str, tuple[Span, str]] | None = None

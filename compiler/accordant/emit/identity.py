@@ -38,6 +38,8 @@ IGNORED: Final[dict[type, tuple[str, ...]]] = {
         *("quorums", "definitions"),  # likewise
         *("objects", "linearizables"),  # for the proof only
         "network",  # counts in each message
+        "defaults",  # those of fields count where used; nodes compare their shared constants
+        "previous",
     ),
     # Local names.
     checked.Binding: ("name", "number"),

@@ -49,7 +49,7 @@ _IMPORTS = {
     "dataclasses": ("KW_ONLY", "dataclass"),
     "typing": ("ClassVar", "Final", "NamedTuple", "Never", "TypeAlias", "cast"),
 }
-_PRIVATE_IMPORTS = {"collections.abc": "Callable", "typing": "TypeVar"}
+_PRIVATE_IMPORTS = {"collections.abc": "Callable", "dataclasses": "field", "typing": "TypeVar"}
 """Imported with a leading underscore, so that a spec may use these names."""
 
 _WORD = re.compile(r'''"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#.*|(\w+)''')
@@ -203,12 +203,18 @@ class ModuleWriter:
         for record in self.protocol.records:
             doc = self.docs.get(record.name) or f"The record {record.name}."
             lines += self.dataclass(
-                self.names.type(record), record.span, doc, record.fields, inner=True
+                self.names.type(record),
+                record.span,
+                doc,
+                record.fields,
+                inner=True,
+                owner=record.name,
             )
         for case, class_ in self.names.cases.items():
             unions = " and ".join(u.name for u in self.protocol.unions if case in u.cases)
             doc = f"The case {case.name} of {unions}."
-            lines += self.dataclass(class_, case.span, doc, case.fields, inner=True)
+            owner = f"{unions}.{case.name}"
+            lines += self.dataclass(class_, case.span, doc, case.fields, inner=True, owner=owner)
         for index, union in enumerate(self.protocol.unions):
             cases = " | ".join(map(self.names.type, union.cases))
             lines += [
@@ -269,14 +275,28 @@ class ModuleWriter:
         doc: str,
         fields: Sequence[tuple[str, Type]],
         inner: bool = False,
+        owner: str | None = None,
     ) -> list[str]:
-        """Return a class of immutable values; `inner` ones occur inside other values."""
+        """Return a class of immutable values; `inner` ones occur inside other values.
+
+        `owner` is its name in `Protocol.defaults`.
+        """
+        defaults = shared.defaults(self.protocol, owner, self.names) if owner else {}
+        required = max(
+            (i for i, (name, _) in enumerate(fields) if name not in defaults), default=-1
+        )
         lines = ["", "", *self.above(span), "@dataclass(frozen=True, slots=True)"]
         lines += [f"class {class_}:", *docstring(doc, "    ")]
         if fields:
             lines.append("")
-        for name, type_ in fields:
+        for index, (name, type_) in enumerate(fields):
             annotation = types.fixed(type_, self.names)
+            if index > required:  # what a call needs may be defined further down
+                value = defaults[name]
+                late = "(" in value and value != "()"
+                annotation += (
+                    f" = _field(default_factory=lambda: {value})" if late else f" = {value}"
+                )
             lines += wrap(f"{self.names.field(class_, name)}: {annotation}", 4)
         named = ((self.names.field(class_, name), type_) for name, type_ in fields)
         if conversions := values.conversions(named, self.names, inner):
@@ -325,7 +345,9 @@ class ModuleWriter:
         doc = declared.doc if declared.doc is not None and has_doc(declared.doc) else None
         fields = [(field.name, field.type) for field in declared.fields]
         span = declared.span
-        return self.dataclass(class_, span, doc or f"The {kind} {declared.name}.", fields)
+        owner = None if isinstance(declared, checked.Timer) else declared.name
+        doc = doc or f"The {kind} {declared.name}."
+        return self.dataclass(class_, span, doc, fields, owner=owner)
 
     def cluster(self) -> list[str]:
         """Return the class that says which nodes there are."""

@@ -7,6 +7,7 @@ from typing import Final
 from accordant.check import checked
 from accordant.check.types import IntType, MapType, OrderedType, RoleType, Type
 from accordant.emit import types
+from accordant.emit.expressions import Expressions
 from accordant.emit.frame import Lines
 from accordant.emit.opaque import check_opaques
 from accordant.emit.scopes import Names
@@ -68,6 +69,12 @@ def _key(arguments: list[Type], names: Names) -> str:
     return parts[0] if len(parts) == 1 else f"tuple[{', '.join(parts)}]"
 
 
+def defaults(protocol: checked.Protocol, owner: str, names: Names) -> dict[str, str]:
+    """Return the code of the defaults of a class's fields, or (no `owner`) of shared constants."""
+    writer = Expressions(names, RoleType("", protocol.span), {}, {}, cluster="self")
+    return {d.name: writer.fixed(d.value).text for d in protocol.defaults if d.owner == owner}
+
+
 def fields(protocol: checked.Protocol, names: Names) -> list[str]:
     """Return the declarations of the fields."""
     lines = ["    _: KW_ONLY"] if protocol.constants else []
@@ -81,6 +88,8 @@ def fields(protocol: checked.Protocol, names: Names) -> list[str]:
                 f"Mapping[{_key(arguments, names)}, {annotation}] | tuple[{annotation}, ...]"
             )
             annotation += " = ()" if isinstance(result, RoleType) else ""
+        elif constant.name in defaults(protocol, "", names):
+            annotation += f" = cast({literal(annotation)}, ...)"
         lines += wrap(f"{names.shared(constant)}: {annotation}", 4)
     return lines
 
@@ -88,6 +97,11 @@ def fields(protocol: checked.Protocol, names: Names) -> list[str]:
 def conversions(protocol: checked.Protocol, names: Names) -> list[str]:
     """Return the statements of `__post_init__` that check the fields and make them immutable."""
     body = Lines()
+    for constant in protocol.constants:
+        if (default := defaults(protocol, "", names).get(constant.name)) is not None:
+            body.add(f'if cast("object", self.{names.shared(constant)}) is ...:')
+            name = literal(names.shared(constant))
+            body.items.append((1, f"object.__setattr__(self, {name}, {default})"))
     for constant in protocol.constants:
         arguments, result = signature(constant, names)
         place, name = f"self.{names.shared(constant)}", literal(names.shared(constant))

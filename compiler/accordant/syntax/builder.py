@@ -20,6 +20,7 @@ from accordant.syntax import tree
 from accordant.syntax.expression_builder import ExpressionBuilder, present
 from accordant.syntax.expression_builder import clean_documentation as clean_documentation
 from accordant.syntax.expression_builder import span_at as span_at
+from accordant.syntax.upgrades import Upgrading, with_upgrades
 
 Node = TypeVar("Node")
 Body: TypeAlias = tuple[str | None, tuple[tree.Statement, ...]]
@@ -75,13 +76,13 @@ class Builder(ExpressionBuilder):
         self,
         meta: Meta,
         protocol: tuple[tree.Name, str | None] | Mistaken,
-        *parts: tree.Declaration | tree.Import | tree.Network | tree.Clocks | Mistaken,
+        *parts: tree.Declaration | tree.Import | tree.Network | tree.Clocks | Upgrading | Mistaken,
     ) -> tree.Protocol | None:
         if isinstance(protocol, Mistaken):
             return None
         name, doc = protocol
-        others = tree.Import | tree.Network | tree.Clocks | Mistaken
-        return tree.Protocol(
+        others = tree.Import | tree.Network | tree.Clocks | Upgrading | Mistaken
+        plain = tree.Protocol(
             name,
             doc,
             tuple(part for part in parts if not isinstance(part, others)),
@@ -90,6 +91,24 @@ class Builder(ExpressionBuilder):
             tuple(part for part in parts if isinstance(part, tree.Network)),
             tuple(part for part in parts if isinstance(part, tree.Clocks)),
         )
+        return with_upgrades(plain, [part.what for part in parts if isinstance(part, Upgrading)])
+
+    def global_migration(self, meta: Meta, word: tree.Name, block: Body) -> Upgrading:
+        return Upgrading(tree.Migration(word.text, None, block[1], self._span(meta)))
+
+    def upgrade_invariant(
+        self,
+        meta: Meta,
+        kind: Token,
+        name: tree.Name,
+        above: str | None,
+        body: tree.Expression,
+        below: str | None,
+    ) -> Upgrading:
+        return Upgrading(self.property_declaration(meta, kind, name, above, body, below))
+
+    def previous(self, meta: Meta, path: Token, doc: str | None) -> Upgrading:
+        return Upgrading(tree.Previous(path[1:-1], self._span(meta)))
 
     def import_declaration(self, meta: Meta, path: tuple[str, ...], *parts: object) -> tree.Import:
         names = tuple(part for part in parts if isinstance(part, tree.Name))
@@ -269,6 +288,19 @@ class Builder(ExpressionBuilder):
             "const", name, type, None, doc, span, None, parameters or ()
         )
 
+    def shared_default(
+        self,
+        meta: Meta,
+        kind: Token,
+        name: tree.Name,
+        parameters: tuple[tree.Parameter, ...] | None,
+        type: tree.TypeExpression,
+        default: tree.Expression,
+        doc: str | None,
+    ) -> tree.VariableDeclaration:
+        constant = self.shared_constant(meta, kind, name, parameters, type, doc)
+        return replace(constant, default=default)
+
     def procedure(
         self, meta: Meta, name: tree.Name, parameters: tuple[tree.Parameter, ...], block: Body
     ) -> tree.ProcedureDeclaration:
@@ -337,8 +369,10 @@ class Builder(ExpressionBuilder):
     def fields(self, meta: Meta, *fields: tree.Parameter | None) -> tuple[tree.Parameter, ...]:
         return present(fields)
 
-    def parameter(self, meta: Meta, name: tree.Name, type: tree.TypeExpression) -> tree.Parameter:
-        return tree.Parameter(name, type, self._span(meta))
+    def parameter(
+        self, meta: Meta, name: tree.Name, type: tree.TypeExpression, value: tree.Expression | None
+    ) -> tree.Parameter:
+        return tree.Parameter(name, type, self._span(meta), value)
 
     def mistake(self, meta: Meta, *parts: object) -> Mistaken:
         return Mistaken()

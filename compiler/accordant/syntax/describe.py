@@ -8,7 +8,14 @@ from lark import Token
 
 from accordant.syntax.automaton import END
 from accordant.syntax.indentation import DEDENT, INDENT, NEWLINE
-from accordant.syntax.words import DECLARATION_WORDS, ROLE_WORDS, STATEMENT_WORDS, WORD_TYPES, words
+from accordant.syntax.words import (
+    DECLARATION_WORDS,
+    PHRASES,
+    ROLE_WORDS,
+    STATEMENT_WORDS,
+    WORD_TYPES,
+    words,
+)
 
 _MARKS = {
     "LPAR": "(",
@@ -43,6 +50,7 @@ _MARKS = {
 _OTHERS = {
     "NAME": "a name",
     "INT": "a number",
+    "PATH": "a path in quotes",
     "DOC": "a docstring",
     NEWLINE: "the end of the line",
     INDENT: "an indented body",
@@ -132,6 +140,7 @@ def expected(kinds: Collection[str]) -> str:
     '`:`, `from` or `when`'
     """
     rest = {kind for kind in kinds if not kind.startswith("MISTAKE") and kind != "DOC"}
+    rest.difference_update(PHRASES.values())
     parts: list[str] = []
     for signs, members, name in _GROUPS:
         if signs <= rest:

@@ -48,6 +48,8 @@ _FOREIGN: dict[str, tuple[str | None, str]] = {
 
 _DECIMAL = re.compile(r"[0-9]{1,9}\.[0-9]{1,9}")
 
+_PATH = re.compile(r'"[^"]+"')
+
 _UNITS = {"ms": 1, "s": 1000}
 
 DELAYS = "delays are in milliseconds, without a unit"
@@ -116,6 +118,9 @@ def report_problems(tokens: list[Token], source: Source, diagnostics: Diagnostic
             continue
         if _is_drift(lines.line) and _DECIMAL.fullmatch(token):
             lines.tokens.append(_instead(token, "INT"))
+            continue
+        if lines.line == ["upgrades", "from"] and _PATH.fullmatch(token):
+            lines.tokens.append(_instead(token, "PATH"))
             continue
         lines.broken.add(number)
         _report(Problem(token.type), token, span_of(token, source), lines, diagnostics)

@@ -30,6 +30,7 @@ from accordant.syntax.words import (
     colon_before_role,
     is_name_here,
     opens_comprehension,
+    phrase_at,
 )
 
 MISTAKE = "MISTAKE"
@@ -138,6 +139,8 @@ class _Mender:
         kind = token.type
         if kind == "LBRACE" and opens_comprehension(self.tokens, index):
             kind = "_COMPREHENSION"
+        elif (phrase := phrase_at(self.tokens, index)) and self.automaton.accepts(stack, phrase):
+            kind = phrase
         elif kind == "NAME" and begins_lambda(self.tokens, index):
             kind = "_LAMBDA"
         elif (

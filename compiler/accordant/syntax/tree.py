@@ -643,6 +643,7 @@ class Parameter(Struct, frozen=True):
     name: Name
     type: TypeExpression
     span: Span
+    default: Expression | None = None
 
 
 class OpaqueDeclaration(Struct, frozen=True):
@@ -811,6 +812,7 @@ class VariableDeclaration(Struct, frozen=True):
     span: Span
     purpose: Name | None = None
     parameters: tuple[Parameter, ...] = ()
+    default: Expression | None = None  # of a shared constant
 
 
 class TimerDeclaration(Struct, frozen=True):
@@ -978,6 +980,22 @@ class Clocks(Struct, frozen=True):
     span: Span
 
 
+class Migration(Struct, frozen=True):
+    """`on upgrade:` or `on rollback:`; `role` is None at the top level."""
+
+    kind: str
+    role: str | None
+    body: tuple[Statement, ...]
+    span: Span
+
+
+class Previous(Struct, frozen=True):
+    """`upgrades from "path"`."""
+
+    path: str
+    span: Span
+
+
 class Protocol(Struct, frozen=True):
     """A whole spec."""
 
@@ -988,3 +1006,7 @@ class Protocol(Struct, frozen=True):
     imports: tuple[Import, ...] = ()
     networks: tuple[Network, ...] = ()
     clocks: tuple[Clocks, ...] = ()
+    # These concern upgrades only, and are checked when versions are composed.
+    migrations: tuple[Migration, ...] = ()
+    upgrade_invariants: tuple[PropertyDeclaration, ...] = ()
+    previous: tuple[Previous, ...] = ()

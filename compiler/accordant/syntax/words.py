@@ -195,6 +195,25 @@ def _rest_of_line(tokens: Sequence[Token], index: int) -> list[str]:
     return list(takewhile(lambda kind: kind != "_NEWLINE", kinds))
 
 
+PHRASES = {
+    ("default",): "_DEFAULT",
+    ("on", "upgrade", ":"): "_ON_UPGRADE",
+    ("upgrade", "invariant"): "_UPGRADE",
+    ("upgrades", "from"): "_UPGRADES",
+}
+"""Words that are keywords only in a phrase, and the token that the first word is there."""
+
+_BY_FIRST_WORD = {phrase[0]: phrase for phrase in PHRASES}
+
+
+def phrase_at(tokens: Sequence[Token], index: int) -> str | None:
+    """Return the token type of the word at `index`, if it begins one of `PHRASES`."""
+    phrase = _BY_FIRST_WORD.get(tokens[index])
+    if phrase is None or tuple(map(str, tokens[index : index + len(phrase)])) != phrase:
+        return None
+    return PHRASES[phrase]
+
+
 def opens_comprehension(tokens: Sequence[Token], index: int) -> bool:
     """Whether the `{` at `index` is that of `{x: T where e}`: its bracket has `where` in it.
 

@@ -32,7 +32,7 @@ from accordant_runtime.contract import Module, NodeId, shared_fields
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster, nodes
 from accordant_runtime.schedule import Schedule
-from accordant_runtime.shared import SHARED, decode_shared, with_shared
+from accordant_runtime.shared import SHARED, decode_shared, shared_constants, with_shared
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink, shrink_clocks
@@ -342,7 +342,9 @@ def _simulate(plan: Plan, module: Module, seed: int, monitor: Monitor | None, re
     shared = decode_shared(module, constants.pop(SHARED, {}), complete=False)
     given = {id: codec.decode_constants(roles[id], values) for id, values in constants.items()}
     cluster = with_shared(module, cluster, shared)
-    if free := shared_fields(module).keys() - shared.keys():
+    # Every other run keeps the spec's defaults; the rest try other values, which the proof covers.
+    kept = {name for name, one in shared_constants(module).items() if one.has_default and not drawn}
+    if free := shared_fields(module).keys() - shared.keys() - kept:
         cluster, given = draw_cluster(module, cluster, given, Random(f"{seed}:shared"), free)
     return simulate(
         module,
