@@ -6,6 +6,9 @@ from accordant_runtime.cluster.driver import Driver, NodeDown, Told
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.simulated import SimulatedCluster
 from accordant_runtime.contract import Module
+from accordant_runtime.embedding.blocking import BlockingClient
+from accordant_runtime.embedding.client import Client, connect, connect_blocking
+from accordant_runtime.embedding.node import EmbeddedNode, start
 from accordant_runtime.history.check import Bounds, Illegal, Linearizable
 from accordant_runtime.history.check import check as check_history
 from accordant_runtime.history.model import KeyValue
@@ -21,6 +24,7 @@ from accordant_runtime.host.host import Options as HostOptions
 from accordant_runtime.load import LoadError
 from accordant_runtime.load import load as load_module
 from accordant_runtime.membership import ClusterError, make_cluster
+from accordant_runtime.payloads import PayloadError
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.schedule import dumps as dump_schedule
 from accordant_runtime.schedule import loads as load_schedule
@@ -32,18 +36,32 @@ from accordant_runtime.simulation.shrink import shrink as shrink_schedule
 from accordant_runtime.simulation.simulator import Run, simulate
 from accordant_runtime.simulation.testing import protocol_machine
 from accordant_runtime.storage.directory import StorageError, sync_directory
+from accordant_runtime.wire.calls import (
+    AccessDenied,
+    ClientError,
+    Disconnected,
+    OutputsMissed,
+    RequestIgnored,
+    Unavailable,
+)
 
 __all__ = [
     "DEFAULT_FAULTS",
     "NO_FAULTS",
+    "AccessDenied",
     "AccordantError",
     "Application",
+    "BlockingClient",
     "Bounds",
+    "Client",
+    "ClientError",
     "Cluster",
     "ClusterError",
     "ClusterFailure",
     "ConfigError",
+    "Disconnected",
     "Driver",
+    "EmbeddedNode",
     "Faults",
     "Host",
     "HostError",
@@ -57,16 +75,22 @@ __all__ = [
     "Node",
     "NodeDown",
     "Observer",
+    "OutputsMissed",
+    "PayloadError",
     "Plan",
     "Recorder",
     "RequestError",
+    "RequestIgnored",
     "Run",
     "Schedule",
     "SimulatedCluster",
     "StorageError",
     "Told",
+    "Unavailable",
     "Violation",
     "check_history",
+    "connect",
+    "connect_blocking",
     "create_data",
     "draw_history",
     "dump_schedule",
@@ -80,6 +104,7 @@ __all__ = [
     "run_campaign",
     "shrink_schedule",
     "simulate",
+    "start",
     "sync_directory",
     "write_history",
 ]

@@ -13,9 +13,10 @@ import importlib.util
 import os
 import re
 import sys
+from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
-from typing import Final, cast
+from typing import Final, TypeAlias, cast
 
 from accordant_common.errors import AccordantError
 
@@ -24,6 +25,17 @@ from accordant_runtime.types import Types, TypeTableError
 
 _MARKS: Final = (rb"(?m)^PROTOCOL: Final = ", rb"(?m)^SPEC_SHA256: Final = ")
 """Lines that every generated module has, and hardly another file."""
+
+_NOT_GENERATED: Final = "is not a generated module; `accordant build` makes one of a spec"
+_NAME: Final = re.compile(r"[A-Za-z_]\w{0,100}(\.\w{1,100})*")
+_HERE: Final = Path(__file__).parent
+_BUNDLED: Final = (
+    _HERE.parents[1] / "generated"  # in a checkout
+    if _HERE.parent.name == "runtime"
+    else _HERE.parent / "accordant" / "library" / "generated"
+)
+
+ModuleLike: TypeAlias = str | os.PathLike[str] | ModuleType | Module
 
 
 class LoadError(AccordantError):
@@ -35,13 +47,20 @@ class LoadError(AccordantError):
         super().__init__(f"{path}: " + "; ".join(problems))
 
 
-def load(path: str | Path) -> Module:
-    """Load the module at `path`; `LoadError` if it cannot be, or breaks the contract.
+def load(path: ModuleLike, *, prefer_imported: bool = False) -> Module:
+    """Return a generated module; `LoadError` if there is none, or it breaks the contract.
 
-    The same file and content are loaded once a process, so that values of one module are
-    equal however often it was asked for.
+    `path` is an imported module, or what `locate` takes. The same file and content are loaded once
+    a process, so that values of one module are equal however often it was asked for. With
+    `prefer_imported`, a module that the program has imported from that file is used instead.
     """
-    file = Path(path)
+    if isinstance(path, ModuleType):
+        if not {"PROTOCOL", "SPEC_SHA256"} <= vars(path).keys():
+            raise LoadError(path.__name__, (_NOT_GENERATED,))
+        if problems := conformance(path):
+            raise LoadError(path.__name__, problems)
+        return cast(Module, path)
+    file = locate(path)
     if file.suffix == ".accord":
         made = f"`accordant build {file}` makes a module of it, to be given here"
         raise LoadError(str(path), (f"is a spec; {made}",))
@@ -50,8 +69,12 @@ def load(path: str | Path) -> Module:
     except OSError as error:
         raise LoadError(str(path), (f"cannot be read: {error.strerror}",)) from None
     if not all(re.search(mark, content) for mark in _MARKS):
-        problem = "is not a generated module; `accordant build` makes one of a spec"
-        raise LoadError(str(path), (problem,))
+        raise LoadError(str(path), (_NOT_GENERATED,))
+    named = file != Path(cast(str, path))
+    if named and (found := _origin(str(path))) is not None and found.samefile(file):
+        return load(_imported_by_name(str(path)))
+    if prefer_imported and (imported := _imported_from(file, content)) is not None:
+        return load(imported)
     digest = hashlib.sha256(os.fsencode(file.resolve()) + b"\0" + content).hexdigest()
     name = f"accordant_generated_{file.stem}_{digest[:16]}"
     loaded = sys.modules.get(name)
@@ -62,6 +85,53 @@ def load(path: str | Path) -> Module:
         sys.modules.pop(name, None)
         raise LoadError(str(path), problems)
     return cast(Module, loaded)
+
+
+def locate(module: ModuleLike) -> Path:
+    """Return the file of a module, given as itself, by its path, or by a name.
+
+    A name is, in this order, that of a file, of a bundled module (`raft`), of a module to import
+    (`generated.orders`), or of a module in `./generated`.
+    """
+    if isinstance(module, ModuleType):
+        return Path(getattr(module, "__file__", None) or module.__name__)
+    if not isinstance(module, str | os.PathLike) or "\0" in str(module):
+        raise LoadError(f"{module!r:.80}", ("is neither a module, nor a path or name of one",))
+    given, name = Path(module), str(module)
+    if os.path.isfile(given) or not _NAME.fullmatch(name) or name.endswith((".py", ".accord")):
+        return given
+    for place in (_BUNDLED, None, Path("generated")):
+        file = _origin(name) if place is None else place / f"{name}.py"
+        with suppress(OSError):
+            if file is not None and all(re.search(mark, file.read_bytes()) for mark in _MARKS):
+                return file
+    return given
+
+
+def _origin(name: str) -> Path | None:
+    """Return the file that importing a name would run."""
+    try:
+        spec = importlib.util.find_spec(name)
+    except Exception:  # a parent package is missing, or raises anything
+        return None
+    return Path(spec.origin) if spec is not None and spec.has_location and spec.origin else None
+
+
+def _imported_by_name(name: str) -> ModuleType:
+    try:
+        return importlib.import_module(name)
+    except (Exception, SystemExit) as error:
+        raise LoadError(name, (f"cannot be imported: {type(error).__name__}: {error}",)) from None
+
+
+def _imported_from(file: Path, content: bytes) -> ModuleType | None:
+    """Return the module that was imported from a file, if it is of the spec that the file is."""
+    for name, module in list(sys.modules.items()):
+        if name.rpartition(".")[2] == file.stem and type(module) is ModuleType:
+            same = locate(module).resolve() == file.resolve()
+            if same and str(vars(module).get("SPEC_SHA256")).encode() + b'"' in content:
+                return module
+    return None
 
 
 def _execute(name: str, file: Path) -> ModuleType:

@@ -51,6 +51,11 @@ class Outbox:
         if self.untaken.pop(number, None) is not None:
             self._done.append(number)
 
+    def taken_early(self) -> list[int]:
+        """Return the stored numbers that are taken although they are above the mark."""
+        mark = self.mark
+        return [number for number in self._done if number > mark]
+
     def forget(self) -> Iterator[int]:
         """Yield the numbers that need not be stored any more once a new output is.
 

@@ -72,8 +72,8 @@ def test_both_ends_check_certificates(tmp_path):
                 await Channel.open(address, client_context(foreign, "root"))
             with pytest.raises(AccessDenied, match="has the certificate of n1"):
                 await Channel.open(address, client_context(files, "root"), "n2")
+            mixed = TlsFiles(files.ca, foreign.directory)
             with pytest.raises(Unavailable, match="rejects this certificate"):
-                mixed = TlsFiles(files.ca, foreign.directory)
                 await Channel.open(address, client_context(mixed, "root"))
             with pytest.raises(Unavailable, match="needs TLS"):
                 await Channel.open(address, None)

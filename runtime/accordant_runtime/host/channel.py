@@ -85,11 +85,16 @@ class Channel(asyncio.Protocol):
         if node not in (None, self.welcome.get("node")):
             raise ClientError(f"expected {self._where}, but reached {self.welcome.get('node')}")
 
+    @property
+    def usable(self) -> bool:
+        """Whether the connection is still open."""
+        return not self.closed.done() and not self._transport.is_closing()
+
     def ask(
         self, operation: str, on_item: Callable[[Any], None] | None = None, /, **arguments: Any
     ) -> asyncio.Future[Any]:
         """Send an operation now; cancelling the future of its result cancels it on the node."""
-        if self.closed.done() or self._transport.is_closing():
+        if not self.usable:
             raise Unavailable(f"the connection to {self._where} has ended")
         id, result = next(self._ids), asyncio.get_running_loop().create_future()
         self._transport.write(

@@ -146,6 +146,7 @@ class Host:
         self.role = self.config.role
         self.cluster = config.cluster(module)
         self.options = options
+        self.request_limit = options.message_limit // 2
         self.statistics = Statistics()
         self.registry = CollectorRegistry()
         self.registry.register(self.statistics)
@@ -392,9 +393,9 @@ class Host:
         """Wait until the node has ended; `HostError` if it has failed."""
         await asyncio.shield(self._ended)
         if self._failure is not None:
-            raise self._error()
+            raise self.error()
 
-    def _error(self) -> HostError:
+    def error(self) -> HostError:
         """Return what callers of a node that has ended get."""
         if self._failure is None:
             return HostError(f"{self.id} has stopped")
@@ -407,7 +408,7 @@ class Host:
         if self._failure is None:
             future.cancel()
         elif not future.done():
-            future.set_exception(self._error())
+            future.set_exception(self.error())
             future.exception()  # already logged: asyncio need not report each unawaited request
 
     async def stop(self) -> None:
@@ -428,7 +429,7 @@ class Host:
             self._application_started = False
             await lifecycle.stop(self._application, self.logger)
         # From here on there are no steps: nobody would answer for the application, or be told.
-        if steps is not None and steps.running and not forgets(self._application):
+        if steps is not None and steps.running:
             self._pause(steps)
         commits = self._store.commits if self._running and self._store is not None else None
         if self._trace is not None:
@@ -461,11 +462,12 @@ class Host:
 
     def _pause(self, steps: Steps) -> None:
         """Store what the node needs to go on where it is."""
-        if not given_up(self.module, self.role):
-            try:
+        try:
+            steps.discard_taken()
+            if not forgets(self._application) and not given_up(self.module, self.role):
                 steps.pause(paused_state(self.module, self.cluster, self.code, self._constants))
-            except Exception as error:  # as in a step, whatever goes wrong is a crash
-                self.fail(error)
+        except Exception as error:  # as in a step, whatever goes wrong is a crash
+            self.fail(error)
 
     @property
     def _running(self) -> bool:
@@ -525,7 +527,7 @@ class Host:
                 self._abandon(future)
         if self._steps is not None:
             self._steps.halt(self._abandon)
-        self.bridge.abandon(self._error)
+        self.bridge.abandon(self.error)
         if self._peers is not None:
             self._peers.stop_accepting()
 
@@ -548,8 +550,7 @@ class Host:
 
     def request(self, request: Message, *, packed: bool = False) -> asyncio.Future[bool]:
         """Queue a request, whose payloads may be `packed` already; see `Node.request`."""
-        limit = self.options.message_limit // 2
-        request, size = self.requests.normalize(request, limit, packed=packed)
+        request, size = self.requests.normalize(request, self.request_limit, packed=packed)
         future: asyncio.Future[bool] = self._loop.create_future()
         steps = self._steps
         if steps is None or not steps.running:

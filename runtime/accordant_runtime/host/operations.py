@@ -60,7 +60,8 @@ def _decoded(host: Any, data: Json) -> Message:
         request = _codec(host.module).decode_message(host.module.REQUESTS, data)
     except CodecError as error:
         raise RequestError(str(error)) from None
-    checked: Message = host.requests.check(host.id, host.role, request, packed=True)
+    limit = host.request_limit
+    checked: Message = host.requests.check(host.id, host.role, request, packed=True, limit=limit)
     return checked
 
 

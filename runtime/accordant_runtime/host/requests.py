@@ -6,10 +6,11 @@ from typing import Final
 
 from accordant_runtime.boundary import Boundary
 from accordant_runtime.contract import Message, Module, NodeId
+from accordant_runtime.counterparts import adopted
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.integers import show
 from accordant_runtime.payloads import PayloadError
-from accordant_runtime.types import Types
+from accordant_runtime.types import NodeShape, Types, inside
 from accordant_runtime.wire.messages import Checker
 from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.values import Nodes, UnfitError
@@ -29,6 +30,12 @@ class Requests:
             class_: Checker(types.of_class(class_), members) for class_ in module.REQUESTS.values()
         }
 
+    def names_nodes(self, request: Message) -> bool:
+        """Whether this is a request whose type contains nodes."""
+        return type(request) in self._checkers and any(
+            isinstance(shape, NodeShape) for shape in inside(self._types.of_class(type(request)))
+        )
+
     def size(self, request: Message, limit: int = LARGEST) -> int:
         """Return how many bytes a request has.
 
@@ -44,24 +51,34 @@ class Requests:
 
         Its payloads are packed, unless they are `packed` already.
         """
+        if type(request) not in self._checkers:
+            request = adopted(request, self._module)
         checker = self._checkers.get(type(request))
         if checker is None:
             name = type(request).__name__
             text = f"{show(request):.80} is not a request of {self._module.PROTOCOL}"
             if any(class_.__name__ == name for class_ in self._checkers):
-                text += f": its class is from another copy of the module; use `node.module.{name}`"
+                text += f": its class is from another module or version; use `node.module.{name}`"
             raise RequestError(text)
         try:
             return checker.normalize(request if packed else self._boundary.pack(request), limit)
         except (UnfitError, PayloadError) as error:
             raise RequestError(str(error)) from None
 
-    def check(self, node: NodeId, role: str, request: Message, *, packed: bool = False) -> Message:
+    def check(
+        self,
+        node: NodeId,
+        role: str,
+        request: Message,
+        *,
+        packed: bool = False,
+        limit: int = LARGEST,
+    ) -> Message:
         """Raise `RequestError` if a node of `role` cannot be given a request, or never takes it.
 
         One that it takes in another state only is none of these. Returns it normalized.
         """
-        request, _ = self.normalize(request, packed=packed)
+        request, _ = self.normalize(request, limit, packed=packed)
         takes = [
             name
             for name, class_ in self._module.ROLES.items()

@@ -324,6 +324,14 @@ class Steps:
         for _ in range(self.waiting // self._limit + 1):
             self.flush()
 
+    def discard_taken(self) -> None:
+        """Store which outputs were taken out of order, so that they are not delivered again."""
+        if self._outbox is not None and (numbers := self._outbox.taken_early()):
+            for number in numbers:
+                self._batch.note(number, DISCARDED)
+            self._batch.size += 1
+            self._release()
+
     def pause(self, state: object) -> None:
         """Store what is not durable of a node that has finished, to go on from there."""
         if not self.running or self._running is not None or self._batch.inbox:

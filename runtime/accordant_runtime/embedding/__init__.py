@@ -1,0 +1,1 @@
+"""Nodes as a program uses them: `start` runs one in the program, `connect` reaches a remote one."""

@@ -1,0 +1,159 @@
+"""What an embedded node and a client have in common: requests, calls and outputs."""
+
+from __future__ import annotations
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any, Final, Self, TypeVar, overload
+
+from accordant_runtime.contract import Message, Module, NodeId
+from accordant_runtime.counterparts import counterpart, translated
+from accordant_runtime.host.application import RequestError
+from accordant_runtime.host.bridge import Where
+from accordant_runtime.host.config import ClusterConfig, read_config
+from accordant_runtime.integers import show
+
+TIMEOUT: Final = 10.0
+"""The default timeout of requests and calls, in seconds."""
+
+T = TypeVar("T")
+
+
+class Outputs(ABC):
+    """An asynchronous iterator over outputs."""
+
+    def __aiter__(self) -> Self:
+        return self
+
+    @abstractmethod
+    async def __anext__(self) -> Any: ...
+
+    @abstractmethod
+    def close(self) -> None:
+        """End the iteration. This also happens when the iterator is no longer referenced."""
+
+
+class Endpoint(ABC):
+    """One node, in this process or in another. `module` has the classes of requests and outputs."""
+
+    id: NodeId
+    module: Any
+    loop: asyncio.AbstractEventLoop | None = None
+    """The event loop that it runs on, once it is open."""
+
+    async def request(self, request: Message, *, timeout: float | None = TIMEOUT) -> bool:
+        """Submit a request. Return whether a handler took it, once that step is durable."""
+        async with self._within(timeout, "did not confirm", request):
+            return await self._request(request)
+
+    @overload
+    async def call(
+        self,
+        request: Message,
+        answer: type[T],
+        *,
+        where: Callable[[T], object] | None = None,
+        timeout: float | None = TIMEOUT,
+        wait_if_ignored: bool = False,
+    ) -> T: ...
+
+    @overload
+    async def call(
+        self,
+        request: Message,
+        answer: tuple[type, ...] | Where,
+        *,
+        where: Where | None = None,
+        timeout: float | None = TIMEOUT,
+        wait_if_ignored: bool = False,
+    ) -> Any: ...
+
+    async def call(
+        self,
+        request: Message,
+        answer: type | tuple[type, ...] | Where,
+        *,
+        where: Where | None = None,
+        timeout: float | None = TIMEOUT,
+        wait_if_ignored: bool = False,
+    ) -> Any:
+        """Submit a request and return the output of this node that answers it.
+
+        `answer` is a class of outputs, a tuple of them, or a predicate over all outputs. The output
+        satisfies `where` or, without one, equals the request in all fields of the same name. Raises
+        `RequestIgnored` if no handler takes the request, unless `wait_if_ignored`.
+        """
+        if callable(answer) and not isinstance(answer, type):
+            if where is not None:
+                raise RequestError("give a predicate either as the answer or as `where`, not both")
+            answer, where = (), answer
+        given = answer if isinstance(answer, tuple) else (answer,)
+        kinds, like = self._kinds(given), given[0] if given else type(request)
+        test = where and (lambda output: where(translated(output, like)))
+        async with self._within(timeout, "gave no answer to", request):
+            return translated(await self._call(request, kinds, test, wait_if_ignored), like)
+
+    def _kinds(self, given: Iterable[object]) -> tuple[type, ...]:
+        """Return the module's own classes for some classes of outputs; all of them for none."""
+        known = tuple(self.module.OUTPUTS.values())
+        kinds = tuple(counterpart(kind, self.module) for kind in given)
+        for kind in kinds:
+            if kind not in known:
+                names = ", ".join(class_.__name__ for class_ in known) or "none"
+                raise RequestError(
+                    f"{kind!r:.80} is not a class of outputs of {self.module.PROTOCOL}; there are: "
+                    f"{names}"
+                )
+        return kinds or known
+
+    def _check_loop(self) -> None:
+        if self.loop is None:
+            raise RequestError(f"{self.id} is not open; use it in `async with`")
+        if asyncio._get_running_loop() is not self.loop:
+            raise RequestError(
+                f"{self.id} runs on another event loop; from other threads, use its `blocking`"
+            )
+
+    @asynccontextmanager
+    async def _within(
+        self, seconds: float | None, failure: str, request: Message
+    ) -> AsyncIterator[None]:
+        self._check_loop()
+        try:
+            async with asyncio.timeout(seconds) as limit:
+                yield
+        except TimeoutError as error:
+            if not limit.expired():
+                raise
+            raise self._late(
+                f"{self.id} {failure} {show(request):.120} within {seconds:g} s; the request may "
+                "still take effect",
+                error,
+            ) from None
+
+    def _late(self, text: str, error: TimeoutError) -> Exception:
+        """Return the error for a timeout."""
+        return TimeoutError(text)
+
+    @abstractmethod
+    def outputs(self, *kinds: type) -> Outputs:
+        """Return an iterator over the node's outputs of these classes, or of all."""
+
+    @abstractmethod
+    async def _request(self, request: Message) -> bool: ...
+
+    @abstractmethod
+    async def _call(
+        self, request: Message, kinds: tuple[type, ...], where: Where | None, insist: bool
+    ) -> Message: ...
+
+
+def configuration(cluster: str | Path | ClusterConfig, module: Module) -> ClusterConfig:
+    """Return the contents of a cluster file; `ConfigError` if it is for another protocol."""
+    config = cluster if isinstance(cluster, ClusterConfig) else read_config(Path(cluster))
+    if config.protocol != module.PROTOCOL:
+        config.cluster(module)  # raises the error
+    return config

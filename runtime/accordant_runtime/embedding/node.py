@@ -1,0 +1,189 @@
+"""`start`: a node inside an asyncio program."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Mapping
+from dataclasses import replace
+from inspect import isawaitable, iscoroutine, iscoroutinefunction
+from pathlib import Path
+from typing import Any, Final, Self
+
+from accordant_runtime.contract import Message, Module, NodeId
+from accordant_runtime.counterparts import counterpart
+from accordant_runtime.embedding.backlog import Backlog, LocalOutputs
+from accordant_runtime.embedding.blocking import Blocking
+from accordant_runtime.embedding.endpoint import Endpoint, configuration
+from accordant_runtime.host import calling
+from accordant_runtime.host.application import HostError, Node, RequestError
+from accordant_runtime.host.bridge import Where
+from accordant_runtime.host.config import ClusterConfig, ConfigError
+from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
+from accordant_runtime.host.logs import node_logger
+from accordant_runtime.load import ModuleLike, load
+
+KEEP: Final = 10_000
+_LEVELS: Final = "debug", "info", "warning", "error", "critical"
+
+
+def start(
+    module: ModuleLike,
+    node: NodeId,
+    cluster: str | Path | ClusterConfig,
+    data: str | Path,
+    *,
+    answers: Mapping[Any, object] | None = None,
+    serve_clients: bool = False,
+    keep: int | None = KEEP,
+    goes_on: bool = False,
+    options: Options = DEFAULT_OPTIONS,
+    log_level: str = "info",
+) -> EmbeddedNode:
+    """Return a node of the cluster file that runs inside `async with`, with its state in `data`.
+
+    `answers` has a value, or a function of the question, for each question by name or class. `keep`
+    bounds the outputs that wait for a first iterator; None is no bound. `goes_on` is as for an
+    `Application`. Raises `LoadError` and `ConfigError`, and `StorageError` on entry.
+    """
+    code = load(module, prefer_imported=True)
+    if keep is not None and (not isinstance(keep, int) or keep < 0):
+        raise ConfigError(f"keep: {keep!r} is neither None nor a whole number, 0 or more")
+    if log_level not in _LEVELS:
+        raise ConfigError(f"log_level: {log_level!r} is none of {', '.join(_LEVELS)}")
+    if serve_clients:
+        options = replace(options, serve_clients=True)
+    program = _Program(code, answers or {}, keep, goes_on)
+    config, logger = configuration(cluster, code), node_logger(node, log_level)
+    return EmbeddedNode(
+        Host(code, node, config, Path(data), program, options=options, logger=logger), program
+    )
+
+
+class _Program:
+    """The `Application` of an embedded node."""
+
+    def __init__(
+        self, module: Module, answers: Mapping[Any, object], keep: int | None, goes_on: bool
+    ) -> None:
+        self.goes_on = goes_on
+        self.backlog: Backlog
+        self._keep = keep
+        self._names = {class_: name for name, class_ in module.QUESTIONS.items()}
+        self._answers: dict[type, Any] = {}
+        for key, answer in answers.items():
+            class_ = module.QUESTIONS.get(key) or counterpart(key, module)
+            if class_ not in self._names:
+                known = ", ".join(module.QUESTIONS) or "none"
+                raise ConfigError(f"answers: no question is called {key!r}; there are: {known}")
+            if iscoroutinefunction(answer):
+                raise ConfigError(f"answers: {_AT_ONCE.format(self._names[class_])}")
+            self._answers[class_] = answer
+
+    async def start(self, node: Node) -> None:
+        self._host: Any = node
+        self.backlog = Backlog(self._keep, node.logger)
+
+    def output(self, output: Message) -> Awaitable[object] | None:
+        return self.backlog.add(self._host.output_number, output, self._host.bridge.answered)
+
+    def answer(self, question: Message) -> object:
+        name = self._names[type(question)]
+        if type(question) not in self._answers:
+            raise LookupError(
+                f"the protocol asks `{name}`; pass `answers={{{name!r}: …}}` to start"
+            )
+        given = self._answers[type(question)]
+        answer = given(question) if callable(given) else given
+        if isawaitable(answer):
+            if iscoroutine(answer):
+                answer.close()
+            raise RequestError(_AT_ONCE.format(name))
+        return answer
+
+    def received(self, peer: NodeId, body: bytes) -> None:
+        pass
+
+    async def stop(self) -> None:
+        await asyncio.sleep(0)  # for the host to see the last acknowledgements
+
+
+_AT_ONCE: Final = "`{}` is asked within a step, so its answer cannot be awaited; use a plain `def`"
+
+
+class EmbeddedNode(Endpoint):
+    """A node in this process; `host` runs it. Its methods raise `HostError` once it has ended."""
+
+    def __init__(self, host: Host, program: _Program) -> None:
+        self.host = host
+        self.id, self.module = host.id, host.module
+        self._program = program
+
+    async def __aenter__(self) -> Self:
+        if self.loop is not None:
+            raise HostError(f"{self.id} was started already; call `start` again")
+        await self.host.start()
+        self.loop = asyncio.get_running_loop()
+        self._watcher = asyncio.create_task(self._watch())
+        try:
+            await asyncio.sleep(0)  # the stored outputs are delivered, and the first step is taken
+            self._program.backlog.started()
+            if self.host.failed:
+                await self.host.wait()
+        except BaseException:
+            await self.stop()
+            raise
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.stop()
+
+    async def _watch(self) -> None:
+        try:
+            await self.host.wait()
+        except HostError:
+            self._program.backlog.end(self.host.error)
+        else:
+            self._program.backlog.end(None)
+
+    async def stop(self) -> None:
+        """Stop the node gracefully, as leaving the `async with` does."""
+        self._check_loop()
+        await self.host.stop()
+        await self._watcher
+
+    async def wait(self) -> None:
+        """Wait until the node has ended; `HostError` if it has failed."""
+        self._check_loop()
+        await self.host.wait()
+
+    @property
+    def blocking(self) -> Blocking:
+        """The same methods for other threads."""
+        return Blocking(self)
+
+    @property
+    def backlog(self) -> int:
+        """The number of outputs that wait for an iterator."""
+        return 0 if self.loop is None else len(self._program.backlog)
+
+    def outputs(self, *kinds: type) -> LocalOutputs:
+        """Return an iterator over the unacknowledged and future outputs of these classes, or all.
+
+        It ends when the node stops, and raises `HostError` if the node fails.
+        """
+        self._check_loop()
+        return LocalOutputs(self._program.backlog, self._kinds(kinds), kinds[0] if kinds else None)
+
+    def _checked(self, request: Message) -> Message:
+        host = self.host
+        return host.requests.check(self.id, host.role, request, limit=host.request_limit)
+
+    async def _request(self, request: Message) -> bool:
+        return await calling.submit(self.host, self._checked(request))
+
+    async def _call(
+        self, request: Message, kinds: tuple[type, ...], where: Where | None, insist: bool
+    ) -> Message:
+        output = await calling.call(self.host, self._checked(request), kinds, where, insist)
+        unpacked: Message = self.host.bridge.boundary.unpack(output)
+        return unpacked
