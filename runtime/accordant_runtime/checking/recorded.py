@@ -18,11 +18,13 @@ from typing import Any, assert_never
 
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.checking.members import all_members, is_roster
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.contract import NANOSECONDS, Module, NodeId, legacy_hash
 from accordant_runtime.membership import nodes
 from accordant_runtime.schedule import ScheduleError, decode_cluster, decode_handled
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout
+from accordant_runtime.types import Types
 
 VERSION = 1
 
@@ -40,13 +42,15 @@ class RecordedStep:
 
     `written` are its effects as `packed` writes them, None where the event was ignored: a text,
     since a long run has more steps than there is room for as lists and dicts. `time` is that of
-    its batch, by the node's clock, in nanoseconds; 0 if that is not known.
+    its batch, by the node's clock, in nanoseconds; 0 if that is not known. `unknown` are the nodes
+    that had not joined yet, or had left, as far as this one knew.
     """
 
     line: int
     step: Handled
     written: bytes | None
     time: int = 0
+    unknown: frozenset[NodeId] = frozenset()
 
     @property
     def effects(self) -> list[Json] | None:
@@ -131,7 +135,8 @@ def trace_files(directory: Path) -> list[Path]:
 
 def read_recording(module: Module, files: Iterable[Path]) -> Recording:
     """Read the traces of one cluster; each node has one. Raises TraceError."""
-    reader = _Reader(module)
+    files = list(files)
+    reader = _Reader(module, all_members(files))
     traces: dict[NodeId, NodeTrace] = {}
     for path in files:
         with _no_collector():
@@ -143,6 +148,9 @@ def read_recording(module: Module, files: Iterable[Path]) -> Recording:
     if reader.cluster is None:
         raise TraceError("there is no trace")
     members = nodes(module, reader.cluster)
+    for node in reader.transient - reader.senders - traces.keys():  # it may never have started
+        if not Types(module).constants(module.ROLES[members[node]]):
+            traces[node] = NodeTrace(files[0].parent, node, members[node], {}, (), None)
     missing = [node for node in members if node not in traces]
     if missing:
         raise TraceError(
@@ -165,10 +173,18 @@ def _no_collector() -> Iterator[None]:
 
 
 class _Reader:
-    """Reads files of one cluster: what the first says of it, the others must say too."""
+    """Reads files of one cluster: what the first says of it, the others must say too.
 
-    def __init__(self, module: Module) -> None:
+    Only the members of open roles may differ. `transient` are those that some record does not list,
+    and `senders` the nodes whose messages were delivered.
+    """
+
+    def __init__(self, module: Module, members: Mapping[str, list[NodeId]]) -> None:
         self._module = module
+        self._changing = {role: ids for role, ids in members.items() if role in open_roles(module)}
+        self.transient: set[NodeId] = set()
+        self.senders: set[NodeId] = set()
+        self._unknown: frozenset[NodeId] = frozenset()
         self._codec = Codec(module)
         self._described: dict[str, Json] | None = None
         self._roles: dict[NodeId, str] = {}
@@ -198,6 +214,9 @@ class _Reader:
             raise TraceError(f"a trace of {data.get('protocol')!r}, not of {module.PROTOCOL}")
         if data.get("spec_sha256") not in (module.SPEC_SHA256, legacy_hash(module)):
             raise TraceError("the node ran a module built from another version of the spec")
+        if is_roster(listed := data.get("cluster")):
+            self.members(listed)
+            data = {**data, "cluster": listed | self._changing}
         described = {name: data.get(name) for name in ("cluster", "parameters", "shared")}
         if self._described is None:
             self.cluster = decode_cluster(module, data)
@@ -221,6 +240,14 @@ class _Reader:
         life.goes_on = data.get("goes_on") is True
         return life, node, role, values
 
+    def members(self, listed: Json) -> None:
+        """Note which members the node knows from here on."""
+        if not is_roster(listed):
+            raise TraceError("`members` is not a list of node names for each role")
+        everybody = {node for ids in self._changing.values() for node in ids}
+        self._unknown = frozenset(everybody.difference(*listed.values()))
+        self.transient |= self._unknown
+
     def step(self, node: NodeId, data: Json, number: int) -> RecordedStep:
         step = data["step"]
         if not isinstance(step, dict):
@@ -234,7 +261,9 @@ class _Reader:
         written = None if effects is None else packed(effects)
         if written is not None and len(written) < _SHORT:
             written = self._same.setdefault(written, written)
-        return RecordedStep(number, self._shared(handled), written)
+        if isinstance(handled, Deliver):
+            self.senders.add(handled.sender)
+        return RecordedStep(number, self._shared(handled), written, unknown=self._unknown)
 
     def _shared(self, step: Handled) -> Handled:
         """Return the step made of parts that other steps have as well."""
@@ -290,10 +319,12 @@ class _File:
                 raise TraceError(f"batch {commits} is done, but was not in progress")
             self._lives[-1].happened += self._batch[1]
             self._count, self._batch = commits, None
+        elif "members" in data:
+            self._reader.members(data["members"])
         elif "end" in data:
             self._lives[-1].ended = True
         else:
-            raise TraceError("none of `begin`, `step`, `batch`, `done` and `end`")
+            raise TraceError("none of `begin`, `step`, `batch`, `done`, `members` and `end`")
 
     def _begin(self, number: int, data: Json) -> None:
         life, self._node, self._role, self._constants = self._reader.begin(data)

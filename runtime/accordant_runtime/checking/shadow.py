@@ -27,9 +27,10 @@ from accordant.model.layout import (
 )
 from accordant.model.term import Sort
 
+from accordant_runtime.checking.members import by_receiver, skipped
 from accordant_runtime.checking.recorded import NodeTrace, RecordedStep, packed
 from accordant_runtime.codec import Codec, CodecError, Json
-from accordant_runtime.contract import Effects, Module, Role
+from accordant_runtime.contract import Effects, Module, Role, links
 from accordant_runtime.node import Node, keep
 from accordant_runtime.step import call
 from accordant_runtime.types import (
@@ -51,12 +52,18 @@ class ForeignEffects(Exception):
 
 
 class Shadow:
-    """The code of one node, and what it has made durable (`node.store`)."""
+    """The code of one node, and what it has made durable (`node.store`).
+
+    `unsent` are the positions among the last step's effects of the sends to nodes that this one did
+    not know.
+    """
 
     def __init__(
         self, module: Module, codec: Codec, layout: RoleLayout, cluster: Any, trace: NodeTrace
     ) -> None:
         self.node = Node(module, cluster, trace.node, trace.role, trace.constants)
+        self.unsent: set[int] = set()
+        self._durable = {class_ for class_, link in links(module).items() if link.durable}
         self._module = module
         self._codec = codec
         self._layout = layout
@@ -77,13 +84,22 @@ class Shadow:
         node, step = self.node, recorded.step
         effects = call(node.code, step, dict(step.answers))
         done = None if effects is None else [self._codec.encode_effect(e) for e in effects]
+        self.unsent = set()
         # Effects that are written alike are alike; the others still may be.
-        if _packed(done) != recorded.written and done != recorded.effects:
-            try:
-                effects = self._as_recorded(effects, recorded)
-            except (CodecError, ValueError, TypeError, LookupError) as error:
-                raise ForeignEffects(str(error)) from None
-        return effects
+        if _packed(done) == recorded.written or done == (written := recorded.effects):
+            return effects
+        if effects is not None and done is not None and written is not None:
+            sends: Any = effects
+            unsent = skipped(done, written, recorded.unknown)
+            unsent = {index for index in unsent if type(sends[index].message) not in self._durable}
+            sent = (effect for index, effect in enumerate(done) if index not in unsent)
+            if by_receiver(sent) == by_receiver(written):
+                self.unsent = unsent
+                return effects
+        try:
+            return self._as_recorded(effects, recorded)
+        except (CodecError, ValueError, TypeError, LookupError) as error:
+            raise ForeignEffects(str(error)) from None
 
     def _make(self, durable: Iterable[Any]) -> Role:
         code: Role = self._module.ROLES[self.node.role](

@@ -419,7 +419,7 @@ class _Checker:
             detail = f"{trace.lost.done} commits completed, but {trace.lost.found} were recovered"
             self._stop("durability", "store", detail, place)
         lasting = {*self._module.NEVER_CRASHES, *stopping(self._module)}
-        if node.up and node.role not in lasting:
+        if node.up and node.role not in lasting and trace.lives:
             last = Place(node.id, trace.path, trace.lives[-1].line, running.number, None)
             self._crash(running, last)
             node.boot()
@@ -487,6 +487,8 @@ class _Checker:
             self._observer.after(recorded.step, shadow.node.code, effects)
         self._judge(running.place(recorded) if self._monitor.violations else None)
         self._steps += 1
+        if effects and shadow.unsent:
+            effects = [one for index, one in enumerate(effects) if index not in shadow.unsent]
         self._carry_out(shadow.node, effects or ())
         every = self._options.properties or 0
         if every > 1 and self._steps % every == 0:
