@@ -6,7 +6,7 @@ docs/generated-code.md describes the table. Nothing here needs the old module.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from types import ModuleType
@@ -15,7 +15,7 @@ from typing import Any, Literal, cast
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.contract import (
-    Message,
+    CLASSES,
     Module,
     NodeId,
     Write,
@@ -25,7 +25,7 @@ from accordant_runtime.contract import (
 )
 from accordant_runtime.conversion import Conversion, Convert, Unrepresentable
 from accordant_runtime.shared import shared_constants
-from accordant_runtime.types import ListShape, MapShape, SetShape, Shape, by_spec_name
+from accordant_runtime.types import ListShape, MapShape, SetShape, Shape, by_argument, by_spec_name
 
 
 class MigrationError(AccordantError):
@@ -53,7 +53,7 @@ class Upgrade:
     @cached_property
     def old(self) -> Module:
         """The old version without its handlers: types, tables and the constructors of roles."""
-        return _module(f"{self.new.__name__}_from_{self.sha256[:16]}", self._entry["old"])
+        return self._define("old")
 
     @cached_property
     def up(self) -> Conversion:
@@ -80,12 +80,14 @@ class Upgrade:
         cluster: Any,
         constants: Mapping[str, object],
         rows: Iterable[Write],
+        old: tuple[Any, Mapping[str, object]] | None = None,
     ) -> list[Write]:
         """Return all rows of a node's store in the new version, from all those of the old one.
 
-        `cluster` and `constants` are the new version's. Raises `MigrationError`.
+        `cluster` and `constants` are the new version's; `old` has the old version's, if these do not
+        follow from them. Raises `MigrationError`.
         """
-        return self._move("upgrade", role, node, cluster, constants, rows)
+        return self._move("upgrade", role, node, cluster, constants, rows, old)
 
     def revert(
         self,
@@ -94,9 +96,21 @@ class Upgrade:
         cluster: Any,
         constants: Mapping[str, object],
         rows: Iterable[Write],
+        old: tuple[Any, Mapping[str, object]] | None = None,
     ) -> list[Write]:
         """Return all rows in the old version, from those of the new one; see `migrate`."""
-        return self._move("rollback", role, node, cluster, constants, rows)
+        return self._move("rollback", role, node, cluster, constants, rows, old)
+
+    def _define(self, key: str) -> Module:
+        """Return a module of the names that a function of the table defines."""
+        name = f"{self.new.__name__}_{key}_{self.sha256[:16]}"
+        module = sys.modules[name] = ModuleType(name)
+        vars(module).update({class_: getattr(self.new, class_) for class_ in CLASSES})
+        for attribute, value in self._entry[key]().items():
+            if isinstance(value, type) and "<locals>" in value.__qualname__:
+                value.__module__, value.__qualname__ = name, value.__name__
+            setattr(module, attribute, value)
+        return cast(Module, module)
 
     def _move(
         self,
@@ -106,22 +120,20 @@ class Upgrade:
         cluster: Any,
         constants: Mapping[str, object],
         rows: Iterable[Write],
+        old: tuple[Any, Mapping[str, object]] | None = None,
     ) -> list[Write]:
         plan = self._entry[direction].get(role)
         if plan is None:
             raise MigrationError(f"the module has no {direction} for the role {role}")
         forward = direction == "upgrade"
         class_ = self.new.ROLES[role]
-        given = convert_constants(class_, class_, None, constants)
+        given = by_argument(class_, constants)
         try:
             new = class_(node, cluster, () if forward else rows, **given)
-            old = self.old.ROLES[role](
-                node,
-                self.old_cluster(cluster),
-                rows if forward else (),
-                **self.old_constants(role, constants),
-            )
-            source, target = (old, new) if forward else (new, old)
+            members, own = old or (self.old_cluster(cluster), self.old_constants(role, constants))
+            was = self.old.ROLES[role]
+            before = was(node, members, rows if forward else (), **by_argument(was, own))
+            source, target = (before, new) if forward else (new, before)
             module, conversion = (self.new, self.up) if forward else (self.old, self.down)
             values = {
                 name: variable_conversion(conversion, source, name, target, name)(
@@ -151,7 +163,7 @@ def upgrades(module: Module) -> Mapping[str, Upgrade]:
                 entry["proved"],
                 entry["reason"],
                 entry["reversible"],
-                entry["earlier"],
+                tuple(entry["earlier"]),
                 entry,
             )
             for sha256, entry in (optional_table(module, "UPGRADES") or {}).items()
@@ -191,15 +203,13 @@ def convert_cluster(source: Module, target: Module, conversion: Conversion, clus
 
 
 def convert_constants(
-    source: Any, target: Any, conversion: Conversion | None, constants: Mapping[str, object]
+    source: Any, target: Any, conversion: Conversion, constants: Mapping[str, object]
 ) -> dict[str, object]:
     """Return the constants of the role class `source` as the arguments of the class `target`."""
     found: dict[str, object] = {}
     for name, value in by_spec_name(source, constants).items():
         argument = target.VARIABLES.get(name)
-        if conversion is None:
-            found[argument] = value
-        elif argument in (shapes := conversion.target.constants(target)):
+        if argument in (shapes := conversion.target.constants(target)):
             shape = conversion.source.constants(source)[source.VARIABLES[name]]
             try:
                 found[argument] = conversion.of(shape, shapes[argument])(value)
@@ -238,13 +248,3 @@ def _rows(
         case _:
             if keys or value != getattr(fresh, fresh.VARIABLES[name]):
                 yield keys, value
-
-
-def _module(name: str, define: Callable[[], Mapping[str, object]]) -> Module:
-    """Return a module of the names that a function of a generated module defines."""
-    module = sys.modules[name] = ModuleType(name)
-    for key, value in define().items():
-        if isinstance(value, type) and "<locals>" in value.__qualname__:
-            value.__module__, value.__qualname__ = name, value.__name__
-        setattr(module, key, value)
-    return cast(Module, module)

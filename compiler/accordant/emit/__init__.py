@@ -8,5 +8,6 @@ nothing here runs a formatter, reads a file or a clock, or depends on the order 
 from accordant.emit.module import emit
 from accordant.emit.names import module_name
 from accordant.emit.output import write_module
+from accordant.emit.upgrades import Previous
 
-__all__ = ["emit", "module_name", "write_module"]
+__all__ = ["Previous", "emit", "module_name", "write_module"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 
 from accordant.check import checked
 from accordant.check.types import (
@@ -21,7 +21,7 @@ from accordant.check.types import (
     UnionType,
 )
 from accordant.diagnostics import Span
-from accordant.emit import driver, lists, shared, types, values
+from accordant.emit import driver, lists, shared, types, upgrades, values
 from accordant.emit.assumptions import assumptions
 from accordant.emit.claims import assuming, claims, proof_text
 from accordant.emit.constants import broken_assumptions
@@ -38,18 +38,21 @@ from accordant.emit.roles import RoleWriter
 from accordant.emit.routines import functions
 from accordant.emit.scopes import build_names
 from accordant.emit.sets import HELPER as SETS_HELPER
-from accordant.emit.sets import order_helper
+from accordant.emit.sets import NESTED_ORDER_HELPER, order_helper
 from accordant.emit.text import cleaned, comment, comments, declared_at, docstring, has_doc, literal
 from accordant.emit.type_table import type_table
 from accordant.emit.wrap import wrap
-from accordant.syntax import digest
 
 _IMPORTS = {
     "collections.abc": ("Hashable", "Iterable", "Mapping"),
     "dataclasses": ("KW_ONLY", "dataclass"),
     "typing": ("ClassVar", "Final", "NamedTuple", "Never", "TypeAlias", "cast"),
 }
-_PRIVATE_IMPORTS = {"collections.abc": "Callable", "dataclasses": "field", "typing": "TypeVar"}
+_PRIVATE_IMPORTS = {
+    "collections.abc": ("Callable",),
+    "dataclasses": ("field",),
+    "typing": ("TypeVar", "no_type_check"),
+}
 """Imported with a leading underscore, so that a spec may use these names."""
 
 _WORD = re.compile(r'''"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#.*|(\w+)''')
@@ -57,15 +60,20 @@ _WORD = re.compile(r'''"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#.
 
 
 def emit(
-    protocol: checked.Protocol, *, spec_path: str, proved: bool, model_checked: tuple[str, ...] = ()
+    protocol: checked.Protocol,
+    *,
+    spec_path: str,
+    proved: bool,
+    model_checked: tuple[str, ...] = (),
+    upgrades: Sequence[upgrades.Previous] = (),
 ) -> str:
     """Return the Python module for a protocol.
 
     `spec_path` is the path of the spec relative to the module's directory, with `/`; it and
     `proved` are stated in the header. So are the `linearizable` claims that were only
-    `model_checked`.
+    `model_checked`, and the earlier versions that the module `upgrades` from.
     """
-    return ModuleWriter(protocol, spec_path, proved, model_checked).write()
+    return ModuleWriter(protocol, spec_path, proved, model_checked, upgrades).write()
 
 
 class ModuleWriter:
@@ -77,7 +85,9 @@ class ModuleWriter:
         spec_path: str,
         proved: bool,
         model_checked: tuple[str, ...] = (),
+        previous: Sequence[upgrades.Previous] = (),
     ) -> None:
+        self.previous = previous
         self.protocol = protocol
         self.spec_path = spec_path
         self.proved = proved
@@ -102,23 +112,58 @@ class ModuleWriter:
             writer = RoleWriter(self.protocol, role, self.names, self.place)
             body += ["", "", *writer.write()]
         body += broken_assumptions(self.protocol, self.names, self.place)
-        body += self.helpers(set(_WORD.findall("\n".join(body))))
-        body += ["", "", *self.tables()]
+        tables = ["", "", *self.tables(), *self.versions()]
+        body += self.helpers(set(_WORD.findall("\n".join(body + tables)))) + tables
         text = "\n".join(body) + "\n"
         head = [
             *self.header(),
             "",
             *self.pragmas(text),
-            *_imports(text, bool(self.protocol.constants)),
+            *_imports(text, any(one.protocol.constants for one in (self, *self.previous))),
             "",
         ]
         return "\n".join(head) + "\n" + text
+
+    def versions(self) -> list[str]:
+        """Return the earlier versions, the migrations from them, and the table of both."""
+        if not self.previous:
+            return []
+        lines = ["", "", "# --- earlier versions ---", "", "# fmt: off"]
+        for previous in self.previous:
+            old = ModuleWriter(previous.protocol, Path(previous.protocol.source.path).name, False)
+            doc = f"Define the types and tables of {old.place}, and its roles without handlers."
+            lines += upgrades.namespace(f"_version_{previous.suffix}", doc, old.declarations())
+            if previous.migration is not None:
+                body = ModuleWriter(previous.migration, self.spec_path, False).declarations(True)
+                doc = f"Define the migration from {old.place}, over the variables of both versions."
+                lines += upgrades.namespace(f"_migration_{previous.suffix}", doc, body)
+        return [*lines, "# fmt: on", "", "", *upgrades.table(self.free("UPGRADES"), self.previous)]
+
+    def declarations(self, handlers: bool = False) -> list[str]:
+        """Return what the module defines beyond the prelude; requests' `handlers` on demand."""
+        lines = [*([] if handlers else self.constants()), *self.types(), *self.signatures()]
+        lines += self.cluster()
+        for role in self.protocol.roles:
+            writer = RoleWriter(self.protocol, role, self.names, self.place)
+            lines += ["", *(writer.write(events=False) if handlers else writer.state())]
+        lines += [] if handlers else broken_assumptions(self.protocol, self.names, self.place)
+        given = self.names.module.given.items()
+        called = {name for key, name in given if isinstance(key, tuple) and key[0] == "function"}
+        if not called.isdisjoint(_WORD.findall("\n".join(lines))):
+            lines += functions(self.protocol, self.names, self.place)
+        return [*lines, "", *self.tables()]
+
+    def free(self, name: str) -> str:
+        """Return the name of a table. It yields to the spec's classes, which stored data names."""
+        return self.free(f"{name}_") if name in self.names.globals else name
 
     def helpers(self, used: set[str]) -> list[str]:
         """Return the helpers among the `used` words, and those that they use."""
         helpers = {"_DurableSets": SETS_HELPER, "_check_opaque": OPAQUE_HELPER}
         helpers |= shared.HELPERS | lists.HELPERS | values.HELPERS
-        if order := order_helper(self.protocol):
+        order = order_helper(self.protocol)
+        if order or "_order" in used:  # a migration may need it where no handler does
+            order = order or NESTED_ORDER_HELPER
             helpers = {name: h.replace("key=repr", "key=_order") for name, h in helpers.items()}
             helpers["_order"] = order
         lines: list[str] = []
@@ -142,6 +187,7 @@ class ModuleWriter:
             origin += (
                 f"\nThe proof takes it that what the spec assumes is so: see its line {listed}."
             )
+        origin += "".join(f"\n{upgrades.summary(previous)}" for previous in self.previous)
         return docstring(f"{title}\n\n{driver.requirements(self.protocol, self.names)}{origin}")
 
     def pragmas(self, text: str) -> list[str]:
@@ -153,15 +199,18 @@ class ModuleWriter:
         if unconventional(self.protocol, self.names):
             lines.append("# Names are as the spec has them.")
             lines.append("# ruff: noqa: E741, N801, N802, N803, N806, N815")
+        if self.previous:
+            lines += [
+                "# Earlier versions are defined inside functions.",
+                "# ruff: noqa: E501, N806",
+            ]
         if "def _defined(" in text:
             lines += ["# Each lambda is called at once.", "# ruff: noqa: B023"]
         return [*lines, ""] if lines else []
 
     def constants(self) -> list[str]:
         """Return what the module says of itself."""
-        current = spec_hash(self.protocol)
-        # The legacy hash reads one file, and no older module has imports.
-        legacy = current if self.protocol.imports else digest(self.protocol.source)
+        current, legacy = spec_hash(self.protocol), upgrades.legacy_hash(self.protocol)
         return [
             *wrap(f"PROTOCOL: Final = {literal(self.protocol.name)}", 0),
             "# Relative to the directory of this file.",
@@ -466,7 +515,23 @@ class ModuleWriter:
         if volatile := [output.name for output in protocol.outputs if output.volatile]:
             lines += _name_set("VOLATILE_OUTPUTS", volatile)
         lines += self.traffic() + driver.tables(protocol, names) + type_table(protocol, names)
-        return [*lines, *(self.faults() if protocol.byzantine else [])]
+        return [*lines, *self.defaults(), *(self.faults() if protocol.byzantine else [])]
+
+    def defaults(self) -> list[str]:
+        """Return the table of the fields' defaults, if there are any."""
+        protocol, names = self.protocol, self.names
+        signatures: tuple[checked.Message | checked.Request | checked.Output, ...]
+        signatures = (*protocol.messages, *protocol.requests, *protocol.outputs)
+        classes = {one.name: names.signature(one) for one in signatures}
+        classes |= {record.name: names.type(record) for record in protocol.records}
+        classes |= {f"{u.name}.{c.name}": names.type(c) for u in protocol.unions for c in u.cases}
+        entries = []
+        for owner, class_ in classes.items():
+            if found := shared.defaults(protocol, owner, names):
+                pairs = (f"{literal(names.field(class_, n))}: {v}" for n, v in found.items())
+                entries.append(f"{literal(class_)}: {{{', '.join(pairs)}}}")
+        head = f"{self.free('DEFAULTS')}: Final[Mapping[str, Mapping[str, object]]]"
+        return wrap(f"{head} = {{{', '.join(entries)}}}", 0) if entries else []
 
     def traffic(self) -> list[str]:
         """Return which messages the nodes of each role send, and to which roles."""
@@ -522,6 +587,5 @@ def _imports(text: str, keywords: bool) -> Iterator[str]:
     for module, candidates in _IMPORTS.items():
         imported = [name for name in candidates if name in used]
         lines = [", ".join(imported)] if imported else []
-        if (name := _PRIVATE_IMPORTS.get(module)) and f"_{name}" in used:
-            lines.append(f"{name} as _{name}")
+        lines += [f"{name} as _{name}" for name in _PRIVATE_IMPORTS[module] if f"_{name}" in used]
         yield from (f"from {module} import {line}" for line in sorted(lines))

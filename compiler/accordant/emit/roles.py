@@ -39,10 +39,10 @@ class RoleWriter:
         self._entries: dict[str, Type] = {}
         self.handlers = HandlerWriter(protocol, role, names, place)
 
-    def write(self) -> list[str]:
-        """Return the lines of the class."""
+    def state(self) -> list[str]:
+        """Return the lines of the class as far as its constructor."""
         doc = self.role.doc or f"A node of the role {self.role.type.name}."
-        lines = [
+        return [
             comment(source_line(self.protocol.source, self.role.span.line, self.place)),
             f"class {self.names.role(self.role.type)}:",
             *docstring(doc, "    "),
@@ -52,10 +52,13 @@ class RoleWriter:
             *self.slots(),
             "",
             *self.constructor(),
-            "",
-            *self.step(),
         ]
-        for method in (self.deliver, self.request, self.timeout, self.start, self.recover):
+
+    def write(self, events: bool = True) -> list[str]:
+        """Return the lines of the class; without `events`, it takes only requests."""
+        lines = self.state()
+        every = self.step, self.deliver, self.request, self.timeout, self.start, self.recover
+        for method in every if events else (self.request,):
             lines += ["", *method()]
         for handler in self.role.handlers:
             lines += ["", *self.handlers.write(handler)]

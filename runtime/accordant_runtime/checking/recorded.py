@@ -181,7 +181,9 @@ class _Reader:
 
     def __init__(self, module: Module, members: Mapping[str, list[NodeId]]) -> None:
         self._module = module
-        self._changing = {role: ids for role, ids in members.items() if role in open_roles(module)}
+        self._changing = {
+            role: ids for role, ids in members.items() if role in getattr(module, "OPEN", ())
+        }
         self.transient: set[NodeId] = set()
         self.senders: set[NodeId] = set()
         self._unknown: frozenset[NodeId] = frozenset()
