@@ -7,12 +7,14 @@ gives an application its values, converts them here. A value without payloads is
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import lru_cache, partial
 from operator import is_
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
-from accordant_runtime.contract import Module
+from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.frozen import FrozenMap
-from accordant_runtime.payloads import Hashable, pack, unpack
+from accordant_runtime.payloads import PREFIX, Hashable, pack, unpack
+from accordant_runtime.roster import nodes
 from accordant_runtime.types import (
     ClassShape,
     ListShape,
@@ -32,7 +34,7 @@ Convert: TypeAlias = Callable[[Any], Any]
 class Boundary:
     """Converts the values of one module. Those of a wrong type are left for the type check."""
 
-    def __init__(self, module: Module) -> None:
+    def __init__(self, module: Module, pack: Convert = pack) -> None:
         types = Types(module)
         tables = module.REQUESTS, module.OUTPUTS, module.QUESTIONS, module.MESSAGES
         shapes = [types.of_class(class_) for table in tables for class_ in table.values()]
@@ -54,6 +56,54 @@ class Boundary:
         """Return the answer to the named question as the protocol holds it."""
         convert = self._answers.get(question)
         return answer if convert is None else convert(answer)
+
+
+boundary_of: Final = lru_cache(maxsize=16)(Boundary)
+
+
+def pack_unhashable(value: Any) -> Any:
+    """Pack a constant for `simulate`, whose nodes can hold any hashable value as it is."""
+    try:
+        hash(value)
+    except TypeError:
+        return pack(value)
+    return value
+
+
+def pack_simulated(value: Any) -> Any:
+    """Pack a part of a request or an answer for `simulate`."""
+    return pack(value) if type(value) is bytes else pack_unhashable(value)
+
+
+def pack_setting(value: Any) -> Any:
+    """Pack a constant or a fixed answer, unless it is packed or written as in a cluster file."""
+    packed = type(value) is bytes and value.startswith(PREFIX)
+    return value if packed or _is_file_form(value) else pack(value)
+
+
+def _is_file_form(value: Any, room: int = 32) -> bool:
+    """Whether a value is how a cluster file writes a tuple, bytes or an integer."""
+    if isinstance(value, list | tuple):
+        return room > 0 and all(
+            _is_file_form(part, room - 1) or isinstance(part, str | bytes | int | float)
+            for part in value
+        )
+    return isinstance(value, dict) and value.keys() in ({"bytes"}, {"hex"})
+
+
+def pack_constants(
+    module: Module, cluster: Any, given: Mapping[NodeId, Mapping[str, object]]
+) -> dict[NodeId, dict[str, object]]:
+    """Return the constants of nodes with their payloads packed."""
+    found = {node: dict(constants) for node, constants in given.items()}
+    types, roles = Types(module), nodes(module, cluster)
+    for node in found.keys() & roles.keys():
+        role: Any = module.ROLES[roles[node]]
+        shapes = types.constants(role)
+        for name, value in given[node].items():
+            if (shape := shapes.get(role.VARIABLES.get(name, name))) is not None:
+                found[node][name] = converted(shape, pack_unhashable, value)
+    return found
 
 
 def converted(shape: Shape, leaf: Convert, value: Any) -> Any:
@@ -79,25 +129,17 @@ def converter(shape: Shape, leaf: Convert) -> Convert | None:
             each = [converter(part, leaf) or _same for part in parts]
 
             def convert_tuple(value: Any) -> Any:
-                if not isinstance(value, tuple) or len(value) != len(each):
+                if not isinstance(value, tuple | list) or len(value) != len(each):
                     return value
-                return _rebuilt(value, [c(v) for c, v in zip(each, value, strict=True)], tuple)
+                return _rebuilt(value, [c(v) for c, v in zip(each, value, strict=True)])
 
             return convert_tuple if any(c is not _same for c in each) else None
         case ListShape(element=element):
             item = converter(element, leaf)
-            return item and (
-                lambda v: _rebuilt(v, list(map(item, v)), tuple) if isinstance(v, tuple) else v
-            )
+            return item and partial(_each, item)
         case SetShape(element=element):
             member = converter(element, _hashable(leaf))
-            return member and (
-                lambda v: (
-                    _rebuilt(v, list(map(member, v)), frozenset)
-                    if isinstance(v, set | frozenset)
-                    else v
-                )
-            )
+            return member and partial(_each, member)
         case MapShape():
             return _map(shape, leaf)
     return None
@@ -141,6 +183,8 @@ def _map(shape: MapShape, leaf: Convert) -> Convert | None:
 def _hashable(leaf: Convert) -> Convert:
     def convert(value: Any) -> Any:
         found = leaf(value)
+        if found is value:
+            return found
         try:
             hash(found)
         except TypeError:
@@ -150,8 +194,19 @@ def _hashable(leaf: Convert) -> Convert:
     return convert
 
 
-def _rebuilt(value: Any, parts: list[Any], make: Convert) -> Any:
-    return value if all(map(is_, parts, value)) else make(parts)
+def _each(convert: Convert, value: Any) -> Any:
+    if not isinstance(value, tuple | list | set | frozenset):
+        return value
+    return _rebuilt(value, list(map(convert, value)))
+
+
+def _rebuilt(value: Any, parts: list[Any]) -> Any:
+    """Return a collection like `value` with these parts."""
+    if all(map(is_, parts, value)):
+        return value
+    if isinstance(value, set | frozenset):
+        return frozenset(parts)
+    return parts if isinstance(value, list) else tuple(parts)
 
 
 def _same(value: Any) -> Any:

@@ -9,7 +9,8 @@ and a case without fields its bare name.
 Decoding goes by the declared types, so nothing needs to be marked but the bytes among opaque
 values, `{"bytes": …}` in base 64, and the fingerprints that stand for large ones, `{"sha256": …,
 "size": …}`; an encoding depends on the value alone, never on the order in which a set iterates. An
-integer is a JSON number, or `{"hex": "-1f…"}` if it has more than `DECIMAL_BITS`.
+integer is a JSON number, or `{"hex": "-1f…"}` if it has more than `DECIMAL_BITS`. Any other
+object in an opaque value makes that value a payload of dicts and lists (payloads.py).
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ from accordant_common.errors import AccordantError
 from accordant_runtime.contract import Message, Module, if_idle
 from accordant_runtime.integers import DECIMAL_BITS, show
 from accordant_runtime.large import LARGE, Fingerprint
+from accordant_runtime.payloads import PayloadError, pack
 from accordant_runtime.types import (
     BoolShape,
     ClassShape,
@@ -123,6 +125,9 @@ class Codec:
                 fields = [self.encode(getattr(value, f.name)) for f in dataclasses.fields(value)]
                 return {self._cases[type(value)]: fields} if type(value) in self._cases else fields
             case _:
+                with suppress(PayloadError):  # `simulate` holds hashable payloads as they are
+                    if (packed := pack(value)) is not value:
+                        return self.encode(packed)
                 raise CodecError(f"{value!r} has no encoding")
 
     def encode_message(self, message: Message) -> Json:
@@ -217,7 +222,7 @@ class Codec:
             case OpaqueShape():
                 if data is None:
                     raise CodecError("null is not an opaque value: it stands for `none`")
-                return _opaque(data)
+                return _payload(data) if _has_object(data) else _opaque(data)
             case EnumShape(enum=members):
                 try:
                     return members(data)
@@ -328,6 +333,20 @@ def _integer(data: Json) -> int:
             return int(digits, 16)
     number: int = _expect(data, int, "an integer")
     return number
+
+
+def _has_object(data: Json, depth: int = 0) -> bool:
+    """Whether an opaque value has an object in it that stands for nothing but a dict."""
+    if isinstance(data, list):
+        return depth < _DEEPEST and any(_has_object(part, depth + 1) for part in data)
+    return isinstance(data, dict) and data.keys() not in ({"bytes"}, {"hex"}, {"sha256", "size"})
+
+
+def _payload(data: Json) -> object:
+    try:
+        return pack(data)
+    except PayloadError as error:
+        raise CodecError(str(error)) from None
 
 
 def _opaque(data: Json, depth: int = 0) -> object:

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from accordant_runtime.boundary import converted, pack_unhashable
 from accordant_runtime.constants import complete_cluster
 from accordant_runtime.contract import Module
 from accordant_runtime.roster import ClusterError, by_role, nodes, parameters
+from accordant_runtime.shared import shared_constants
 
 __all__ = [
     "DEFAULT_SIZE",
@@ -57,7 +59,13 @@ def make_cluster(
         size = given.get(name, 1 if name in module.SINGLE else DEFAULT_SIZE)
         values[field] = tuple(f"{prefixes[name]}{number}" for number in range(1, size + 1))
     try:
-        return complete_cluster(module, values, shared or {})
+        packed = dict(shared or {})
+        for name, constant in shared_constants(module).items() if packed else ():
+            if name in packed:
+                packed[name] = converted(
+                    constant.shape(packed[name]), pack_unhashable, packed[name]
+                )
+        return complete_cluster(module, values, packed)
     except (TypeError, ValueError) as error:
         raise ClusterError(str(error)) from None
 

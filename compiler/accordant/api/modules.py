@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import tempfile
 from pathlib import Path
+from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 from accordant_runtime.contract import Module
@@ -16,11 +17,13 @@ if TYPE_CHECKING:
     from accordant.check import checked
 
 
-def load(module: PathLike) -> Any:
+def load(module: PathLike | ModuleType) -> Any:
     """Import a generated module by its path or bundled name. Raises `LoadError`.
 
     Its classes depend on the spec; import it normally to have them type-checked.
     """
+    if isinstance(module, ModuleType):
+        return load_file(module)
     return load_file(path_of("module", module, library.module))
 
 

@@ -12,7 +12,7 @@ from accordant_runtime.checking import CheckingError
 from accordant_runtime.codec import Json
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import ConfigError
-from accordant_runtime.load import LoadError, load
+from accordant_runtime.load import LoadError, load, locate
 from accordant_runtime.membership import ClusterError, by_role, make_cluster, parameters
 from accordant_runtime.schedule import Schedule, dumps
 from accordant_runtime.simulation.campaign import (
@@ -78,7 +78,7 @@ def simulate(
     calls.check_integers(None, first_seed=first_seed)
     calls.check_choice("check", check, "every", "end", "off")
     calls.check_choice("faults", faults, "all", "none")
-    path = calls.path_of("module", module, library.module)
+    path = locate(calls.path_of("module", module, library.module))
     target = save if isinstance(save, bool) else calls.path_of("save", save)
     with calls.calling(progress) as call:
         try:

@@ -28,6 +28,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 import pytest
 
 if TYPE_CHECKING:
+    from accordant_runtime.load import ModuleLike
+
     from accordant.pytest_plugin.collection import SpecFile
 
 
@@ -60,7 +62,7 @@ class Runner(Protocol):
 
     def __call__(
         self,
-        module: str | Path,
+        module: ModuleLike,
         body: Callable[[Any], Awaitable[None]],
         *,
         check: bool = True,

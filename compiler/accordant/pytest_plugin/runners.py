@@ -27,7 +27,7 @@ from accordant_runtime.checking.trace import (
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.errors import Violated
 from accordant_runtime.cluster.simulated import SimulatedCluster
-from accordant_runtime.load import LoadError, load
+from accordant_runtime.load import LoadError, ModuleLike, load, locate
 
 from accordant.check.imports import imported
 from accordant.diagnostics import SpecError
@@ -44,23 +44,23 @@ CHECK_SECONDS: Final = 30.0
 """How long the check of a test's traces may take."""
 
 
-def run_on_simulator(module: str | Path, body: Body, *, check: bool = True, **options: Any) -> None:
+def run_on_simulator(module: ModuleLike, body: Body, *, check: bool = True, **options: Any) -> None:
     """Run a body on the simulator; see `Runner`."""
-    model = _model(Path(module)) if check else None
+    model = _model(locate(module)) if check else None
     if model is not None:
         options.setdefault("observer", Monitor(model))
     _run(SimulatedCluster(module, **options), body)
 
 
 def run_on_processes(
-    directory: Path, module: str | Path, body: Body, *, check: bool = True, **options: Any
+    directory: Path, module: ModuleLike, body: Body, *, check: bool = True, **options: Any
 ) -> None:
     """Run a body on processes, which leave what they have in `directory`; see `Runner`."""
-    model = _model(Path(module)) if check else None
+    model = _model(locate(module)) if check else None
     data = options.setdefault("data", directory)
     _run(Cluster(module, **options), body)
     if model is not None and options.get("trace", True):
-        _check_traces(Path(module), model, Path(data) / "traces")
+        _check_traces(locate(module), model, Path(data) / "traces")
 
 
 def _run(cluster: Any, body: Body) -> None:

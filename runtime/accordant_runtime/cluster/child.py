@@ -18,6 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, cast
 
+from accordant_runtime.boundary import boundary_of, converted
 from accordant_runtime.cluster.disk import FragileDisk, Room
 from accordant_runtime.cluster.launch import (
     LONGEST_LINE,
@@ -47,6 +48,7 @@ from accordant_runtime.host.lifecycle import ApplicationError, make
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.host.process import FAILED, STOPPED, application_factory, run_as_processes_do
 from accordant_runtime.load import LoadError, load
+from accordant_runtime.payloads import unpack
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import SqliteStore
 
@@ -93,6 +95,7 @@ class Controlled:
         self._inner: Application = NoApplication() if inner is None else inner
         self._names = {class_: name for name, class_ in module.QUESTIONS.items()}
         self._tell = tell
+        self._pack, self._shapes = boundary_of(module).pack, codec.types.answers()
         self.stored_outputs = tell if inner is None else stores_outputs(inner)
         self.goes_on = not forgets(self._inner)
         self.answers: dict[str, object] = {}
@@ -106,13 +109,17 @@ class Controlled:
     def output(self, output: Message) -> Awaitable[object] | None:
         """Report an output and pass it on."""
         if self._tell:
-            self.line.send(Report(kind="output", value=self._codec.encode_message(output)))
+            self.line.send(
+                Report(kind="output", value=self._codec.encode_message(self._pack(output)))
+            )
         return self._inner.output(output)
 
     def answer(self, question: Message) -> object:
         """Answer as the cluster has said, or let the application answer."""
         name = self._names[type(question)]
-        return self.answers[name] if name in self.answers else self._inner.answer(question)
+        if name in self.answers:
+            return converted(self._shapes[name], unpack, self.answers[name])
+        return self._inner.answer(question)
 
     def prepare(self, peer: NodeId, message: Any) -> asyncio.Future[bool] | None:
         """Let the application get what a message needs."""
@@ -230,7 +237,9 @@ class Child:
             case "variables":
                 return variables(codec, self.host.code)
             case "request":
-                return self.host.request(codec.decode_message(module.REQUESTS, argument))
+                return self.host.request(
+                    codec.decode_message(module.REQUESTS, argument), packed=True
+                )
             case "answer":
                 self._application.answers |= codec.decode_answers(argument)
             case "clock":

@@ -25,6 +25,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from accordant_runtime.boundary import boundary_of
 from accordant_runtime.cluster.backup import back_up, restore
 from accordant_runtime.cluster.births import Births
 from accordant_runtime.cluster.driver import NodeDown, Told, encode_answers, overdue
@@ -39,7 +40,7 @@ from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import Address, ClusterConfig
 from accordant_runtime.host.requests import Requests
 from accordant_runtime.integers import show
-from accordant_runtime.load import LoadError, load
+from accordant_runtime.load import LoadError, ModuleLike, load, locate
 from accordant_runtime.storage.directory import DirectoryLock, unusable
 
 CONNECT_SECONDS: Final = 30.0
@@ -111,7 +112,7 @@ class Cluster:
 
     def __init__(
         self,
-        module: str | Path,
+        module: ModuleLike,
         nodes: int | Mapping[str, int] = 3,
         *,
         data: Path | None = None,
@@ -130,7 +131,7 @@ class Cluster:
         apart: bool = False,
         shared: Mapping[str, object] | None = None,
     ) -> None:
-        self._path = Path(module)
+        self._given = module
         self._asked = nodes
         self._temporary = data is None
         self._data = data
@@ -198,7 +199,8 @@ class Cluster:
 
     async def _start(self) -> None:
         try:
-            self._module = module = load(self._path)
+            self._module = module = load(self._given)
+            self._path = locate(self._given)
             self._codec = Codec(module)
             answers = encode_answers(self._codec, self._answers)
         except (LoadError, RequestError) as error:
@@ -573,6 +575,7 @@ class Cluster:
 
     def _output(self, node: NodeId, data: Any) -> None:
         output = self._codec.decode_message(self.module.OUTPUTS, data)
+        output = boundary_of(self.module).unpack(output)
         for listener in self._listeners:
             listener(node, output)
         if self._note_outputs:

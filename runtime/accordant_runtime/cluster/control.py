@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import msgspec
 
+from accordant_runtime.boundary import boundary_of
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown, WentDown
 from accordant_runtime.cluster.errors import ClusterFailure, Unanswered
@@ -138,7 +139,7 @@ class ControlServer:
                 (node,) = map(cluster.node, command.nodes)
                 module = cluster.module
                 request = Codec(module).decode_message(module.REQUESTS, command.request)
-                return asdict(await cluster.outcome(node, request))
+                return asdict(await cluster.outcome(node, boundary_of(module).unpack(request)))
             case "kill" | "stop" | "restart" | "pause" | "resume":
                 act = cluster.shut_down if command.do == "stop" else getattr(cluster, command.do)
                 for node in [cluster.node(name) for name in command.nodes]:

@@ -12,10 +12,12 @@ from typing import Any, Protocol
 
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.boundary import converted, pack_setting
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.integers import show
+from accordant_runtime.payloads import PayloadError
 
 
 class NodeDown(AccordantError):
@@ -43,9 +45,13 @@ def overdue(time: str, outputs: Sequence[Told]) -> str:
 def encode_answers(codec: Codec, answers: Mapping[str, object]) -> dict[str, Any]:
     """Return answers as the process of a node gets them; `RequestError` if it would refuse them."""
     try:
-        encoded = {name: codec.encode(answer) for name, answer in answers.items()}
+        shapes = codec.types.answers()
+        encoded = {
+            name: codec.encode(converted(shapes[name], pack_setting, a) if name in shapes else a)
+            for name, a in answers.items()
+        }
         codec.decode_answers(encoded)
-    except CodecError as error:
+    except (CodecError, PayloadError) as error:
         raise RequestError(str(error)) from None
     return encoded
 

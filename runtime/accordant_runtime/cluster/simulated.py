@@ -16,11 +16,11 @@ import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from heapq import heappop, heappush
 from itertools import count
-from pathlib import Path
 from random import Random
 from types import TracebackType
 from typing import Any, Final, Protocol
 
+from accordant_runtime.boundary import boundary_of
 from accordant_runtime.cluster.driver import NodeDown, Told, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, Violated, groups_of, unknown_node
 from accordant_runtime.cluster.plan import cluster_with
@@ -44,7 +44,7 @@ from accordant_runtime.effects import Questions, carrier
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import ConfigError, constants_by_node, decode_constants
 from accordant_runtime.host.requests import Requests
-from accordant_runtime.load import LoadError, load
+from accordant_runtime.load import LoadError, ModuleLike, load
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.membership import nodes as members_of
 from accordant_runtime.node import Node
@@ -89,7 +89,7 @@ class SimulatedCluster:
 
     def __init__(
         self,
-        module: str | Path,
+        module: ModuleLike,
         nodes: int | Mapping[str, int] = 3,
         *,
         seed: int = 0,
@@ -342,6 +342,7 @@ class _World:
         self.waiting: list[Deliver] = []
         self.clocks: Clocks | None = None
         self._deadlines: dict[tuple[NodeId, Message], int] = {}
+        self._unpack = boundary_of(module).unpack
         self._random = random
         self._latencies = latency_table(latency)
         self._ticket = count().__next__
@@ -382,7 +383,7 @@ class _World:
 
     def tell(self, node: Node, effect: Tell) -> None:
         """Add to the outputs."""
-        self.outputs.append(Told(node.id, effect.output))
+        self.outputs.append(Told(node.id, self._unpack(effect.output)))
 
     def arm(self, node: Node, effect: Arm) -> None:
         """Have a timer fire later."""

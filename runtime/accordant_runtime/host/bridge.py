@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Hashable, Iterator
 from contextlib import contextmanager
 from typing import Any, TypeAlias
 
-from accordant_runtime.boundary import Boundary
+from accordant_runtime.boundary import boundary_of
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.host.application import Application, Node, RequestError
 from accordant_runtime.types import Types
@@ -27,7 +27,7 @@ class Bridge:
     """
 
     def __init__(self, module: Module, application: Application) -> None:
-        self.boundary = Boundary(module)
+        self.boundary = boundary_of(module)
         self.listeners: list[Callable[[Message], None]] = []
         self.answered = False
         self._types = Types(module)

@@ -39,10 +39,12 @@ from typing import Any, Final, TypeVar
 from accordant_common.errors import AccordantError
 from accordant_common.text_files import TextError, read_data
 
+from accordant_runtime.boundary import converted, pack_setting
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.constants import require_assumptions
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.membership import ClusterError
+from accordant_runtime.payloads import PayloadError
 from accordant_runtime.shared import build_cluster, decode_shared, shared_constants
 from accordant_runtime.types import (
     ConstantShape,
@@ -196,12 +198,18 @@ def constants_by_node(
                 **by_argument(class_, given.get(id, {})),
             }
             found[id] = {
-                spec_name(class_, name): _encoded(codec, value, shapes.get(name))
+                spec_name(class_, name): _encoded(
+                    codec, _packed(shapes.get(name), value), shapes.get(name)
+                )
                 for name, value in values.items()
             }
         except (CodecError, ValueError) as error:
             raise ConfigError(f"node {id}, constants: {error}") from None
     return found
+
+
+def _packed(shape: ConstantShape | None, value: object) -> object:
+    return value if shape is None else converted(shape, pack_setting, value)
 
 
 def _encoded(codec: Codec, value: object, shape: ConstantShape | None = None) -> Json:
@@ -240,8 +248,12 @@ def decode_constants(
     class_ = module.ROLES[role]
     shapes = codec.types.constants(class_)
     try:
+        for name, value in data.items():  # a config made in Python may hold payloads
+            shape = shapes.get(class_.VARIABLES.get(name, name))
+            if (packed := _packed(shape, value)) is not value:
+                data[name] = _encoded(codec, packed, shape)
         values = codec.decode_constants(role, data)
-    except CodecError as error:
+    except (CodecError, PayloadError) as error:
         raise ConfigError(f"node {id}: {error}") from None
     data = by_argument(class_, data)
     for name, value in values.items():
@@ -272,6 +284,7 @@ def shared_data(module: Module, given: Mapping[str, object]) -> dict[str, Json]:
     for name, value in given.items():
         constant = constants.get(name)
         try:
+            value = _packed(None if constant is None else constant.shape(value), value)
             if isinstance(value, dict) and all(type(key) is str for key in value):
                 found[name] = {key: _encoded(codec, part) for key, part in value.items()}
             elif constant is None:

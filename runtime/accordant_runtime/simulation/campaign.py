@@ -29,7 +29,7 @@ from accordant_runtime.checking.requests import Possible, PossibleRequests
 from accordant_runtime.codec import Codec, Json
 from accordant_runtime.constants import draw_cluster
 from accordant_runtime.contract import Module, NodeId, shared_fields
-from accordant_runtime.load import load
+from accordant_runtime.load import load, locate
 from accordant_runtime.membership import make_cluster, nodes
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.shared import SHARED, decode_shared, shared_constants, with_shared
@@ -263,7 +263,7 @@ def _chunks(plan: Plan, crew: Crew) -> Generator[_Chunk, None, None]:
             else:
                 yield Piece(_Seeds(first, count, False))
 
-    setup = _Setup(plan, Path(plan.module).read_bytes())
+    setup = _Setup(plan, locate(plan.module).read_bytes())
     with closing(crew.share(Job(begin, setup), pieces(), halves=plan.repeat > 0)) as answers:
         for _, chunk in answers:
             if isinstance(chunk, Lost):
@@ -285,7 +285,7 @@ class _Setup:
 
     def module(self) -> Module:
         """Load the module."""
-        file = Path(self.plan.module)
+        file = locate(self.plan.module)
         if file.is_file() and file.read_bytes() == self.text:
             return load(file)
         with TemporaryDirectory(prefix="accordant-") as folder:

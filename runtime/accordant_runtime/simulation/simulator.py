@@ -13,12 +13,13 @@ they relate to what was proved, is told in docs/simulator.md.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from heapq import heappop
 from random import Random
 from typing import Any, Final
 
+from accordant_runtime.boundary import boundary_of, pack_constants, pack_simulated
 from accordant_runtime.constants import draw_constants
 from accordant_runtime.contract import (
     Effects,
@@ -178,6 +179,7 @@ class Simulation:
             RandomApplication(module, cluster) if application is None else application
         )
         self._failed: FailedAssertion | None = None
+        self._boundary = boundary_of(module, pack_simulated)
         self._questions = Questions(module)
         self._network = Random(f"{seed}:network")
         self._chaos = Random(f"{seed}:chaos")
@@ -189,7 +191,10 @@ class Simulation:
         except ValueError as error:
             raise ClusterError(str(error)) from None
         self._constants = draw_constants(
-            module, cluster, constants or {}, Random(f"{seed}:constants")
+            module,
+            cluster,
+            pack_constants(module, cluster, constants or {}),
+            Random(f"{seed}:constants"),
         )
         self._nodes = {
             node: Node(module, cluster, node, role, self._constants.get(node, {}))
@@ -317,7 +322,7 @@ class Simulation:
             steps=taken,
             ignored=ignored,
             time=world.now,
-            outputs=tuple(world.outputs),
+            outputs=tuple(map(self._unpacked, world.outputs)),
             faults=dict(world.counts),
             records=tuple(records),
             schedule=schedule_for(
@@ -330,6 +335,10 @@ class Simulation:
             nodes={node.id: node.code if node.up else None for node in self._nodes.values()},
             failed=self._failed,
         )
+
+    def _unpacked(self, told: Told) -> Told:
+        output = self._boundary.unpack(told.output)
+        return told if output is told.output else replace(told, output=output)
 
     def _own(self, kind: int, node: Node) -> Handled | None:
         """Let happen what neither nodes nor clients bring about; return the step of it, if any."""
@@ -361,7 +370,7 @@ class Simulation:
         arrival = self._workload.next(self._clients)
         if arrival is not None:
             node, time = self._nodes[arrival.node], self._world.now + arrival.delay
-            self._world.schedule(time, REQUEST, node, arrival.request)
+            self._world.schedule(time, REQUEST, node, self._boundary.pack(arrival.request))
 
     # --- steps that are watched, or ask the application -----------------------------------
 
@@ -370,7 +379,7 @@ class Simulation:
 
         `effects` are those of a step that has been taken, and asks something.
         """
-        witness = self._witness
+        witness, boundary = self._witness, self._boundary
         if self._declared is not None:
             self._declared.consume(step)
             step = self._declared.stamped(step)
@@ -380,7 +389,10 @@ class Simulation:
 
         def answer(name: str, question: Message) -> object:
             for _ in range(_TRIES):
-                drawn = self._application.answer(node.id, name, question, self._answers)
+                given = self._application.answer(
+                    node.id, name, boundary.unpack(question), self._answers
+                )
+                drawn = boundary.pack_answer(name, given)
                 if witness.observer is None or witness.observer.permits(
                     answered(step, {**answers, name: drawn})
                 ):
