@@ -85,6 +85,9 @@ _MOVES = {
         "replay shrink simulator testing transcript virtual=world workload"
     ),
     ("accordant_runtime", "accordant_common"): "texts=text_files processes old_names=aliases",
+    ("accordant_runtime.kv", "accordant_runtime.replicated"): (
+        "batch clock disk expirations pace parts slices submissions waiting"
+    ),
     ("accordant_runtime.crew", "accordant_common.workers"): (
         "share=pool bench=processes guest=dask_worker machines=dask_cluster local identity worker"
     ),

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Mapping, Sequence
 
-from accordant_runtime.kv.batch import Header, pack
 from accordant_runtime.kv.local import Client
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.resp import Arguments, Parser
 from accordant_runtime.kv.session import Session
+from accordant_runtime.replicated.batch import Header, pack
 
 
 class Engine:

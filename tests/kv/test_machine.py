@@ -6,7 +6,6 @@ import dataclasses
 
 import pytest
 from accordant_runtime.kv import machine as machines
-from accordant_runtime.kv.batch import Applied, Header, pack, read_commands, read_header
 from accordant_runtime.kv.commands import COMMANDS, PATTERN_TOO_LONG, TOO_MUCH, Command
 from accordant_runtime.kv.keyspace import Keyspace
 from accordant_runtime.kv.machine import Machine
@@ -14,6 +13,7 @@ from accordant_runtime.kv.pattern import LONGEST_PATTERN
 from accordant_runtime.kv.remote import pack_replies, read_replies
 from accordant_runtime.kv.resp import NO_ARRAY, OK, Arguments, Failure, Reply, Simple
 from accordant_runtime.kv.transactions import MISTAKE, execute, only_reads, transaction
+from accordant_runtime.replicated.batch import Applied, Header, pack, read_commands, read_header
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -12,14 +12,14 @@ from typing import Any, cast
 
 import pytest
 from accordant_runtime.host.application import Node
-from accordant_runtime.kv.batch import Header, pack
-from accordant_runtime.kv.disk import Disk
 from accordant_runtime.kv.image import File, ImageError, files_of, write
 from accordant_runtime.kv.keeper import Keeper
 from accordant_runtime.kv.loading import Loading
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.options import Options
-from accordant_runtime.kv.parts import ASK, GIVE, Files
+from accordant_runtime.replicated.batch import Header, pack
+from accordant_runtime.replicated.disk import Disk
+from accordant_runtime.replicated.parts import ASK, GIVE, Files
 from prometheus_client import CollectorRegistry
 
 from tests.host.modules import generated
@@ -159,6 +159,7 @@ def test_all_nodes_hear_of_a_full_disk(tmp_path: Path, monkeypatch: pytest.Monke
         node = SimpleNamespace(
             id="s1",
             peers=("s2",),
+            code=SimpleNamespace(voters={"s1", "s2"}),
             directory=tmp_path / "none",
             registry=CollectorRegistry(),
             logger=SimpleNamespace(error=lambda *_: None, info=lambda *_: None),
@@ -185,6 +186,8 @@ def test_all_nodes_hear_of_a_full_disk(tmp_path: Path, monkeypatch: pytest.Monke
         for said, full in ((b"\1", ["s2"]), (b"\0", [])):
             disk.hear("s2", said)
             assert list(disk.full) == full
+        disk.hear("s3", b"\1")  # a learner, or a node that was removed
+        assert not disk.full
         free[0] = 1e7  # it has to stop at once
         assert look() == ("s1",)
         disk.stop()

@@ -7,7 +7,6 @@ from typing import cast
 
 import pytest
 from accordant_runtime.host.config import ConfigError
-from accordant_runtime.kv.batch import Header, pack, pack_commands, read_header, stamp
 from accordant_runtime.kv.connection import Connection
 from accordant_runtime.kv.image import ImageError, read, write
 from accordant_runtime.kv.local import LOCAL, About, Client, Local
@@ -15,6 +14,7 @@ from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.remote import pack_replies
 from accordant_runtime.kv.resp import OK, Arguments, Reply
 from accordant_runtime.kv.service import LOG_VARIABLE, application
+from accordant_runtime.replicated.batch import Header, pack, pack_commands, read_header, stamp
 
 from generated import raft
 from tests.kv.engine import request

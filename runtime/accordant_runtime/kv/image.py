@@ -8,9 +8,9 @@ nothing else is ever taken for it.
     b"accordant kv image ", format, then pieces: length, MessagePack; the first is `_Head`, the
     others are `Part`s; then the CRC-32 of all that
 
-A small state is one value: format 2. A larger one has its keys in files (`parts.py`), and the image
-only names them: format 3, with one more piece, which is a list of `File`s. Each has the keys of
-some buckets, as pieces like those.
+A small state is one value: format 2. A larger one has its keys in files (replicated/parts.py), and
+the image only names them: format 3, with one more piece, which is a list of `File`s. Each has the
+keys of the buckets from the previous file's `end` to before its own, as pieces like those.
 """
 
 from __future__ import annotations
@@ -23,9 +23,11 @@ from zlib import crc32
 
 import msgspec
 
-from accordant_runtime.kv.batch import Applied, Maker
 from accordant_runtime.kv.keyspace import BUCKETS, END, Frozen, Keyspace, Part, Totals
 from accordant_runtime.kv.machine import Machine
+from accordant_runtime.replicated.batch import Applied, Maker
+from accordant_runtime.replicated.parts import File as File
+from accordant_runtime.replicated.parts import ImageError as ImageError
 
 FORMAT: Final = 2
 FORMAT_OF_FILES: Final = 3
@@ -33,21 +35,6 @@ _MAGIC: Final = b"accordant kv image "
 _SIZE: Final = Struct(">I")
 _PIECE_KEYS: Final = 200
 _PIECE_BYTES: Final = 64 * 1024
-
-
-class ImageError(Exception):
-    """A kept state is none of the service's, or not whole; the message says why."""
-
-    def __init__(self, reason: str) -> None:
-        super().__init__(f"the snapshot cannot be used: {reason}")
-
-
-class File(msgspec.Struct, array_like=True, frozen=True):
-    """A file with the keys of the buckets before `end`, and from that of the file before it on."""
-
-    sha256: str
-    size: int
-    end: int
 
 
 class Head(msgspec.Struct, array_like=True, frozen=True):

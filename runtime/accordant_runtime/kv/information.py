@@ -9,13 +9,15 @@ from typing import Any
 
 from accordant_runtime.host.application import Node
 from accordant_runtime.kv.clients import Clients
-from accordant_runtime.kv.clock import Clock
 from accordant_runtime.kv.local import VERSION
-from accordant_runtime.kv.replica import Replica
+from accordant_runtime.kv.machine import Machine
+from accordant_runtime.replicated.clock import Clock
+from accordant_runtime.replicated.members import learners, voters
+from accordant_runtime.replicated.replica import Replica
 
 
 def information(
-    node: Node, clock: Clock, clients: Clients, replica: Replica, sections: Sequence[str]
+    node: Node, clock: Clock, clients: Clients, replica: Replica[Machine], sections: Sequence[str]
 ) -> bytes:
     """Return the sections that are asked for, all if none are."""
     code: Any = node.code
@@ -55,7 +57,9 @@ def information(
             "raft_last": code.last,
             "raft_committed": code.committed,
             "raft_applied": code.applied,
-            "raft_servers": ",".join(sorted((node.id, *node.peers))),
+            "raft_servers": ",".join(sorted({*voters(node), *learners(node)})),
+            "raft_voters": ",".join(sorted(voters(node))),
+            "raft_learners": ",".join(sorted(learners(node))),
         },
         "keyspace": {
             f"db{number}": f"keys={len(one)},expires={one.expiring}"

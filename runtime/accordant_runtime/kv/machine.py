@@ -7,11 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from accordant_runtime.kv.batch import Applied, BatchError, Header, read_commands, read_header
 from accordant_runtime.kv.keyspace import MOST_EFFORT, Keyspace
 from accordant_runtime.kv.replies import LARGEST_REPLY, LARGEST_RESULTS, TOO_LARGE, Room
 from accordant_runtime.kv.resp import OK, Arguments, Reply
 from accordant_runtime.kv.transactions import execute
+from accordant_runtime.replicated.batch import (
+    Applied,
+    BatchError,
+    Header,
+    read_commands,
+    read_header,
+)
 
 
 class Machine:

@@ -1,113 +1,16 @@
-"""This node's copy of the state: applies what is in the log, and takes states in its place."""
+"""`replicated.replica` with the store's snapshot format."""
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Callable, Sequence
 from typing import Any
 
-from accordant_runtime.host.application import Node
-from accordant_runtime.kv.batch import Header
-from accordant_runtime.kv.image import files_of, read
-from accordant_runtime.kv.keeper import Keeper
-from accordant_runtime.kv.loading import Loading
+from accordant_runtime.kv import snapshots
 from accordant_runtime.kv.machine import Machine
-from accordant_runtime.kv.options import Options
-from accordant_runtime.kv.parts import Files
-from accordant_runtime.kv.resp import Arguments, Reply
+from accordant_runtime.replicated import replica
 
 
-class Replica:
-    """The machine, and what hands its state over.
+class Replica(replica.Replica[Machine]):
+    """Takes the arguments of its base class, except `snapshots`."""
 
-    `send` sends bytes to the service on another node. `restored` is called when the node goes on
-    from another state. `apply` is called with the index and the command of each entry that had to
-    wait for one.
-    """
-
-    def __init__(
-        self,
-        node: Node,
-        loop: asyncio.AbstractEventLoop,
-        options: Options,
-        send: Callable[[str, bytes], bool],
-        restored: Callable[[], None],
-        apply: Callable[[int, object], None],
-    ) -> None:
-        self.machine = Machine()
-        self.files = Files(node.directory / "state", send)
-        self._keeper = Keeper(node, loop, options, self.files)
-        self._loading: Loading | None = None
-        self._restored = restored
-        self._apply = apply
-        self._failed = node.fail
-
-    @property
-    def is_loading(self) -> bool:
-        """Whether a state is being read; until it is there, nothing can be said of any key."""
-        return self._loading is not None
-
-    def has_to_wait(self, output: Any) -> bool:
-        """Note an entry for later, if a state is being read that comes before it."""
-        if self._loading is None:
-            return False
-        self._loading.waiting.append(output)
-        return True
-
-    def apply(
-        self,
-        index: int,
-        body: object,
-        header: Header | None,
-        commands: Sequence[Arguments] | None,
-    ) -> list[Reply] | None:
-        """Apply an entry of the log; see `Machine.apply`."""
-        self._keeper.grow(self.machine, len(body) if isinstance(body, bytes) else 0)
-        return self.machine.apply(index, body, header, commands)
-
-    def room_needed(self) -> tuple[int, bool]:
-        """Return how many bytes the next state may take, and whether it is being written."""
-        return self._keeper.room_needed()
-
-    def relieve(self) -> None:
-        """Hand the state over soon, if it may be smaller than the one before."""
-        if self._loading is None:
-            self._keeper.relieve(self.machine)
-
-    def prepare(self, peer: str, state: object) -> asyncio.Future[bool] | None:
-        """Get the files that a state needs from another node; None if there are none to get."""
-        return self.files.fetch(peer, files_of(state))
-
-    def restore(self, state: Any) -> None:
-        """Go on from a state, in place of the entries that led to it; `ImageError` if it is none.
-
-        If it is in files, that takes a while, and the entries after it wait.
-        """
-        if self._loading is not None:
-            self._loading.stop()
-            self._loading = None
-        if files_of(state):
-            self.machine = Machine(index=-1)
-            self._loading = Loading(
-                state, self.files, self._go_on_from, self._later, self._loaded, self._failed
-            )
-        else:
-            self._go_on_from(read(state))
-        self._keeper.restored(state)
-
-    def _go_on_from(self, machine: Machine) -> None:
-        self.machine = machine
-        self._restored()
-
-    def _later(self, output: Any) -> None:
-        self._apply(output.index, output.command)
-
-    def _loaded(self) -> None:
-        self._loading = None
-
-    def stop(self) -> None:
-        """Give up what is under way."""
-        self._keeper.stop()
-        self.files.stop()
-        if self._loading is not None:
-            self._loading.stop()
+    def __init__(self, *arguments: Any, **named: Any) -> None:
+        super().__init__(*arguments, **{"snapshots": snapshots, **named})

@@ -18,7 +18,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
-Arguments: TypeAlias = list[bytes]
+from accordant_runtime.replicated.batch import Arguments as Arguments
+from accordant_runtime.replicated.waiting import Failure as Failure
+
 """A command: its name and its arguments."""
 
 
@@ -30,13 +32,6 @@ class Simple:
     """A simple string: a status."""
 
     text: bytes
-
-
-@dataclass(frozen=True, slots=True)
-class Failure:
-    """An error: its code in capitals, then what it says."""
-
-    text: str
 
 
 @dataclass(frozen=True, slots=True)

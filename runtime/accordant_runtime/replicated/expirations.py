@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from accordant_runtime.kv.clock import Clock
+from accordant_runtime.replicated.clock import Clock
 
 _LONGEST: Final = 10.0
 """Seconds of a wait for a key that is due; the clock may be corrected meanwhile."""

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import TypeAlias
 
 from accordant_runtime.host.application import RequestError
-from accordant_runtime.kv.batch import Header
+from accordant_runtime.replicated.batch import Header
 
 BatchId: TypeAlias = tuple[str, int, int]
 """Node, incarnation and number."""

@@ -1,4 +1,4 @@
-"""The time of the log: what a majority of all nodes' clocks say.
+"""The time of the log: what a majority of the current voters' clocks say.
 
 Whether a key has expired is decided by the times that batches carry, so all replicas come to the
 same, and what has expired is gone for good. One clock that is wrong must not get into that.
@@ -31,6 +31,7 @@ from typing import Final
 
 from accordant_runtime.host.application import Node
 from accordant_runtime.host.clocks import elapsed
+from accordant_runtime.replicated.members import is_member, voters
 
 ASK: Final = b"C"
 """A message: the time of who asks."""
@@ -59,7 +60,7 @@ class Clock:
         self._wall = time.time()
         self._ahead = {node.id: 0}  # by how much each clock is ahead of this one
         self._correction = 0
-        self.is_known = not node.peers
+        self.is_known = False
         """Whether it is the time of a majority."""
         self._alarm: asyncio.TimerHandle | None = None
 
@@ -75,11 +76,15 @@ class Clock:
         return int((self._wall + self.uptime()) * 1000)
 
     def ask(self) -> None:
-        """Ask all others for their clocks, now and from now on."""
+        """Ask the other voters for their clocks, now and from now on."""
         question = ASK + _ONE.pack(self._own())
-        for peer in self._node.peers:
-            self._node.send(peer, question)
-        self._alarm = self._loop.call_later(_SELDOM if self.is_known else _OFTEN, self.ask)
+        node, counted = self._node, voters(self._node)
+        for peer in node.peers:
+            if peer in counted:
+                node.send(peer, question)
+        self._settle()  # the voters may have changed, or this node may be the only one
+        urgent = not self.is_known and is_member(node, node.id)
+        self._alarm = self._loop.call_later(_OFTEN if urgent else _SELDOM, self.ask)
 
     def tell(self, peer: str, question: bytes) -> None:
         """Answer another node; raises `struct.error` if it has asked nothing."""
@@ -93,13 +98,18 @@ class Clock:
         if own - asked > TOLERANCE:
             return
         self._ahead[peer] = told - own
-        nodes = len(self._node.peers) + 1
-        majority = sorted(self._ahead.values(), reverse=True)[: nodes // 2 + 1]
-        ahead = majority[-1]
+        self._settle()
+
+    def _settle(self) -> None:
+        """Follow the voters' clocks, if a majority of them is known."""
+        counted = voters(self._node)
+        heard = sorted((self._ahead[id] for id in counted if id in self._ahead), reverse=True)
+        if len(heard) <= len(counted) // 2:
+            return
+        ahead = heard[len(counted) // 2]
         if not self.is_known:
-            differ = majority[0] - ahead > TOLERANCE
-            waits = differ and len(self._ahead) < nodes and self.uptime() < PATIENCE
-            if len(majority) <= nodes // 2 or waits:
+            differ = heard[0] - ahead > TOLERANCE
+            if differ and len(heard) < len(counted) and self.uptime() < PATIENCE:
                 return
             self.is_known = True
         # Once it is corrected, it stays so until it is clearly right: else it would go to and fro.

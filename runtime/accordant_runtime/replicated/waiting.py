@@ -5,22 +5,49 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Final, Protocol
+from typing import Any, Final, Protocol
 
-from accordant_runtime.kv.batch import Header
-from accordant_runtime.kv.resp import Arguments, Failure, Reply
-from accordant_runtime.kv.session import Turn
+from accordant_runtime.replicated.batch import Arguments, Header
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """An error: its code in capitals, then what it says."""
+
+    text: str
+
 
 DOWN: Final = Failure("CLUSTERDOWN the cluster has no leader; nothing was executed")
+NOT_MEMBER: Final = Failure(
+    "CLUSTERDOWN this node is not a member of the cluster; nothing was executed"
+)
+UNCERTAIN: Final = Failure(
+    "UNCERTAIN no majority has answered in time; it may or may not be executed"
+)
+LOST: Final = Failure(
+    "UNCERTAIN it was executed, but this node was partitioned and missed the result"
+)
+
+
+class Turn(Protocol):
+    """Commands of one client that are executed together.
+
+    `size` is at least their size in bytes, and `deadline` is a time of the event loop.
+    """
+
+    commands: list[Arguments]
+    writes: bool
+    size: int
+    deadline: float
 
 
 class Client(Protocol):
     """Who waits for the results of a turn: a connection, or another node."""
 
-    def finish(self, turn: Turn, results: Sequence[Reply]) -> None:
+    def finish(self, turn: Any, results: Sequence[Any]) -> None:
         """Take the results of a turn's commands."""
 
-    def fail(self, turn: Turn, error: Failure) -> None:
+    def fail(self, turn: Any, error: Failure) -> None:
         """Learn that there are none."""
 
 
@@ -36,11 +63,11 @@ class Queue(deque[tuple[Client, Turn]]):
             size += turns[-1][1].size
         return turns
 
-    def give_up(self, now: float) -> None:
+    def give_up(self, now: float, error: Failure = DOWN) -> None:
         """Answer those by an error that have waited until their deadline."""
         while self and now >= self[0][1].deadline:
             client, turn = self.popleft()
-            client.fail(turn, DOWN)
+            client.fail(turn, error)
 
 
 @dataclass(slots=True)

@@ -20,9 +20,8 @@ from threading import get_ident
 from time import sleep
 from typing import Any, Final
 
+import msgspec
 from accordant_common.files import write_atomically
-
-from accordant_runtime.kv.image import File, ImageError
 
 ASK: Final = b"P"
 """A message: the name of a file that is wanted."""
@@ -37,6 +36,21 @@ AT_ONCE: Final = 2
 MOST_RESERVE: Final = 64 * 1024 * 1024
 _PART: Final = 8
 _NAME: Final = 64
+
+
+class ImageError(Exception):
+    """A kept state is none of the service's, or not whole; the message says why."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(f"the snapshot cannot be used: {reason}")
+
+
+class File(msgspec.Struct, array_like=True, frozen=True):
+    """A file of a snapshot. `end` is where its content ends, in the snapshot format's units."""
+
+    sha256: str
+    size: int
+    end: int
 
 
 def reserve(total: int) -> int:
@@ -59,6 +73,7 @@ class Files:
         self._needed: dict[int, Collection[str]] = {}  # by what is under way
         self._removed: set[str] = set()  # what is about to go
         self._asked_at = -LEASE
+        self._fetching: tuple[str, asyncio.Task[bool]] | None = None  # the latest, and from whom
         self._tasks: set[asyncio.Task[None]] = set()
 
     # --- own files -----------------------------------------------------------------------------
@@ -130,41 +145,51 @@ class Files:
 
         The result is whether all are there, and False if that is under way already.
         """
-        missing = [file.sha256 for file in files if not self.has(file.sha256)]
+        missing = [name for name in {file.sha256 for file in files} if not self.has(name)]
         if not missing:
             return None
         loop = asyncio.get_running_loop()
-        if self._needed:
+        if self._fetching is not None and not self._fetching[1].done():
+            if self._fetching[0] != peer:  # a new leader, which will send its snapshot again
+                self._fetching[1].cancel()
             done: asyncio.Future[bool] = loop.create_future()
             done.set_result(False)
             return done
         needed = [file.sha256 for file in files]
         self._needed[id(needed)] = needed
-        return loop.create_task(self._fetch(peer, missing, needed))
+        task = loop.create_task(self._fetch(peer, missing))
+        task.add_done_callback(lambda _: self._needed.pop(id(needed)))
+        self._fetching = peer, task
+        return task
 
-    async def _fetch(self, peer: str, missing: list[str], needed: Collection[str]) -> bool:
-        room = asyncio.Semaphore(AT_ONCE)
-        try:
-            async with asyncio.TaskGroup() as group:
-                found = [group.create_task(self._get(peer, name, room)) for name in missing]
-            return all(task.result() for task in found)
-        finally:
-            del self._needed[id(needed)]
+    async def _fetch(self, peer: str, missing: list[str]) -> bool:
+        """Get files, and give up at the first failure: the peer may be dead or removed."""
+        failed = False
 
-    async def _get(self, peer: str, name: str, room: asyncio.Semaphore) -> bool:
-        async with room:
-            for _ in range(TRIES):
-                answer = asyncio.get_running_loop().create_future()
-                self._fetched[name] = answer
-                self._send(peer, ASK + name.encode())
-                try:
-                    async with asyncio.timeout(PATIENCE):
-                        return bool(await answer)
-                except TimeoutError:
-                    continue
-                finally:
-                    del self._fetched[name]
-            return False
+        async def work() -> None:
+            nonlocal failed
+            while missing and not failed:
+                if not await self._get(peer, missing.pop()):
+                    failed = True
+
+        async with asyncio.TaskGroup() as group:
+            for _ in range(AT_ONCE):
+                group.create_task(work())
+        return not failed
+
+    async def _get(self, peer: str, name: str) -> bool:
+        for _ in range(TRIES):
+            answer = asyncio.get_running_loop().create_future()
+            self._fetched[name] = answer
+            self._send(peer, ASK + name.encode())
+            try:
+                async with asyncio.timeout(PATIENCE):
+                    return bool(await answer)
+            except TimeoutError:
+                continue
+            finally:
+                del self._fetched[name]
+        return False
 
     def give(self, peer: str, body: bytes) -> None:
         """Send a file to another node that has asked for it."""
@@ -201,3 +226,5 @@ class Files:
         """Give up what is under way."""
         for task in self._tasks:
             task.cancel()
+        if self._fetching is not None:
+            self._fetching[1].cancel()

@@ -17,7 +17,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from accordant_runtime.kv.options import Options
+from accordant_runtime.replicated.tuning import Tuning
 
 _MOST_IN_VAIN: Final = 6
 _SHORTEST: Final = 0.002
@@ -28,7 +28,7 @@ class Pace:
     """Says when a batch may go, and calls `go_on` when that should be asked again."""
 
     def __init__(
-        self, loop: asyncio.AbstractEventLoop, options: Options, go_on: Callable[[], None]
+        self, loop: asyncio.AbstractEventLoop, options: Tuning, go_on: Callable[[], None]
     ) -> None:
         self._loop = loop
         self._options = options

@@ -15,11 +15,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from struct import Struct
-from typing import Final
+from typing import Final, TypeAlias
 
 import msgspec
 
-from accordant_runtime.kv.resp import Arguments
+Arguments: TypeAlias = list[bytes]
+"""One command. Its meaning is up to the state machine."""
 
 _HEADER: Final = Struct(">BQQQQ")  # length of the name, incarnation, number, floor, time
 _TIME: Final = Struct(">Q")

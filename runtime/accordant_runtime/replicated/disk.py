@@ -1,7 +1,7 @@
 """Whether the nodes' disks have room for more writes.
 
 A node whose disk is full has to stop: it can't make durable what it promises. So there is a
-reserve, and while a node has less, no node takes commands that need more room. Reads go on, keys
+reserve, and while a voter has less, no node takes commands that need more room. Reads go on, keys
 can be deleted, which makes room when the state is handed over next, and then writes return by
 themselves.
 
@@ -20,7 +20,8 @@ from typing import Final
 from prometheus_client import Gauge
 
 from accordant_runtime.host.application import Node
-from accordant_runtime.kv.parts import reserve
+from accordant_runtime.replicated.members import voters
+from accordant_runtime.replicated.parts import reserve
 
 FULL: Final = b"F"
 """A message: this node's disk is full (1), or no longer (0)."""
@@ -37,7 +38,8 @@ class Disk:
     """The disk of a node, and what the others say of theirs.
 
     `needed` says how many bytes the next state that is handed over may take, and whether it is
-    being written; `relieve` is called while this disk is full, to make room.
+    being written; `relieve` is called while this disk is full, to make room. `metrics` is the
+    prefix of the gauge's name.
     """
 
     def __init__(
@@ -46,6 +48,7 @@ class Disk:
         loop: asyncio.AbstractEventLoop,
         needed: Callable[[], tuple[int, bool]],
         relieve: Callable[[], None],
+        metrics: str = "accordant_kv",
     ) -> None:
         self._node = node
         self._loop = loop
@@ -56,9 +59,9 @@ class Disk:
         self._missing = 0  # how often in a row the room for the next state was
         self.is_full = False
         self.full: tuple[str, ...] = ()
-        """The nodes whose disks are full."""
+        """The voters whose disks are full."""
         self._gauge = Gauge(
-            "accordant_kv_disk_full",
+            f"{metrics}_disk_full",
             "Whether the disk is too full for writes.",
             registry=node.registry,
         )
@@ -105,7 +108,8 @@ class Disk:
     def _list(self) -> None:
         now = self._loop.time()
         others = (peer for peer, until in self._others.items() if now < until)
-        self.full = tuple(sorted([*others, *([self._node.id] if self.is_full else [])]))
+        full = [*others, *([self._node.id] if self.is_full else [])]
+        self.full = tuple(sorted(id for id in full if id in voters(self._node)))
 
     def stop(self) -> None:
         """Look no more."""

@@ -1,0 +1,1 @@
+"""State machines on the generated Raft: replicated classes, locks, and the core of the store."""
