@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
@@ -12,7 +12,9 @@ from accordant.api import calls
 from accordant.api.calls import Call, Callback, PathLike
 from accordant.api.overwriting import MODULE, may_write
 from accordant.api.result import Result, Views, Warnings
-from accordant.api.verdicts import Settings
+from accordant.api.upgrade_plan import Plan, plan_of
+from accordant.api.verdicts import Mode, Settings, previous_of
+from accordant.api.versions import previous as entry_of
 from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.emit import emit, module_name
 from accordant.emit.output import write_modules
@@ -45,6 +47,8 @@ class BuildResult(Result):
 def build(
     spec: PathLike,
     *,
+    previous: PathLike | Iterable[PathLike] = (),
+    mode: Mode | None = None,
     output: PathLike = "generated",
     unproved: bool = False,
     check: bool = False,
@@ -62,7 +66,13 @@ def build(
     """
     calls.check_flags(unproved=unproved, check=check)
     settings = Settings(
-        timeout=timeout, liveness_states=liveness_states, jobs=jobs, workers=workers, cache=cache
+        timeout=timeout,
+        liveness_states=liveness_states,
+        jobs=jobs,
+        workers=workers,
+        cache=cache,
+        previous=previous_of(previous),
+        mode=mode,
     )
     path, folder = calls.path_of("spec", spec, library.spec), calls.path_of("output", output)
     (result,) = build_all([path], folder, settings, progress, unproved=unproved, check=check)
@@ -82,10 +92,11 @@ def build_all(
     with calls.calling(progress, settings.cache) as call:
         compiled = [compile_within(path, settings.timeout) for path in paths]
         targets = _targets(paths, output, compiled)
+        plans = {target: plan_of(one, settings) for target, one in targets.items()}
         reports = {} if unproved else _reports(targets, settings, call)
         refused = {path: targets[path] for path in reports if reports[path].status not in BUILT}
         texts = {
-            target: _module(one, target, reports.get(target))
+            target: _module(one, target, reports.get(target), plans[target])
             for target, one in targets.items()
             if target not in refused
         }
@@ -178,7 +189,7 @@ def _read(path: Path) -> str | None:
         return None
 
 
-def _module(one: Compiled, target: Path, report: Report | None) -> str:
+def _module(one: Compiled, target: Path, report: Report | None, plan: Plan | None) -> str:
     """Return the text of a module; without a `report`, the spec was not verified."""
     results = () if report is None else report.linearizabilities
     return emit(
@@ -186,6 +197,9 @@ def _module(one: Compiled, target: Path, report: Report | None) -> str:
         spec_path=_relative(one, target),
         proved=report is not None,
         model_checked=tuple(result.claim.name for result in results if result.status != "proved"),
+        upgrades=()
+        if plan is None
+        else (entry_of(plan.old[-1], one, proved=None, reason="it was built with --unproved"),),
     )
 
 

@@ -23,6 +23,7 @@ EXIT_CODES: Final[Mapping[str, int]] = {
     **dict.fromkeys(("violation", "deviates", "stale"), 1),
     **dict.fromkeys(("unknown", UNFINISHED), 3),
     **dict.fromkeys(("nothing claimed", "nothing checked"), 4),
+    **dict.fromkeys(("safe after a full stop", "safe to roll"), 0),
     **dict.fromkeys(("kept", "as expected", "proved", "holds"), 0),
     **dict.fromkeys(("no violation", "conforms", "written", "current"), 0),
 }

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
+from accordant import library
 from accordant.api import calls
 from accordant.api.result import Result
 from accordant.modelcheck import LIVENESS_STATES
 
 if TYPE_CHECKING:
     from accordant.verdict import Status
+
+Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
+MODES: Final[tuple[Mode, ...]] = ("stop", "rolling", "rollback")
+"""The ways to upgrade a cluster. Each includes the executions of the one before."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -33,6 +38,8 @@ class Settings:
     jobs: int | None = None
     workers: str | None = None
     cache: bool | calls.PathLike = True
+    previous: tuple[Path, ...] = ()
+    mode: Mode | None = None
 
     def __post_init__(self) -> None:
         calls.check_amounts(timeout=self.timeout, search=self.search)
@@ -42,6 +49,14 @@ class Settings:
         calls.check_limits(infer_time=self.infer_time)
         calls.check_flags(infer=self.infer, profile=self.profile)
         calls.processes(self.jobs)
+        if self.mode is not None:
+            calls.check_choice("mode", self.mode, *MODES)
+
+
+def previous_of(given: calls.PathLike | Iterable[calls.PathLike]) -> tuple[Path, ...]:
+    """Return the argument `previous`, one version or several, as paths."""
+    many = given if isinstance(given, Iterable) and not isinstance(given, str) else (given,)
+    return tuple(calls.path_of("previous", one, library.spec) for one in many)
 
 
 @dataclass(frozen=True, repr=False)

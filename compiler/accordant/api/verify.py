@@ -12,7 +12,7 @@ from accordant import library
 from accordant.api import calls
 from accordant.api.calls import Callback, PathLike
 from accordant.api.result_cache import ResultCache
-from accordant.api.verdicts import Settings, VerifyResult
+from accordant.api.verdicts import Mode, Settings, VerifyResult, previous_of
 from accordant.errors import UsageError
 from accordant.modelcheck import LIVENESS_STATES
 
@@ -20,6 +20,8 @@ from accordant.modelcheck import LIVENESS_STATES
 def verify(
     spec: PathLike,
     *,
+    previous: PathLike | Iterable[PathLike] = (),
+    mode: Mode | None = None,
     only: str | Iterable[str] = (),
     timeout: float = 300.0,
     search: float = 60.0,
@@ -59,6 +61,8 @@ def verify(
         jobs=jobs,
         workers=workers,
         cache=cache,
+        previous=previous_of(previous),
+        mode=mode,
     )
     (result,) = verify_all([calls.path_of("spec", spec, library.spec)], settings, progress)
     return result
@@ -68,6 +72,8 @@ def verify_all(
     paths: Sequence[Path], settings: Settings, progress: Callback | None = None
 ) -> list[VerifyResult]:
     """Verify several specs. All are compiled before any is proved, so errors show at once."""
+    if settings.previous or settings.mode:
+        raise UsageError("--from: only `build --unproved` takes it so far")
     with calls.calling(progress, settings.cache) as call:
         stored = ResultCache(settings, paths)
         results = [result for path in paths if (result := stored.find(path)) is not None]

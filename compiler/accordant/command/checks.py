@@ -17,6 +17,7 @@ def settings_of(options: Namespace) -> Settings:
     """Return the settings that the options of `verify` or `build` stand for."""
     given = {name: value for name, value in vars(options).items() if name in vars(Settings())}
     given["only"] = tuple(given.get("only", ()))
+    given["previous"] = tuple(given.get("previous", ()))
     given["cache"] = not options.no_cache and (options.cache or True)
     return Settings(**given, infer=not getattr(options, "no_infer", False))
 

@@ -149,6 +149,21 @@ def _explore_options(commands: argparse._SubParsersAction[Parser]) -> None:
 
 
 def _proof_options(parser: Parser) -> None:
+    parser.add_argument(
+        "--from",
+        dest="previous",
+        action="append",
+        default=[],
+        type=library.spec,
+        metavar="OLD",
+        help="prove the upgrade from this version: a spec, or a module whose spec is unchanged "
+        "(repeatable, oldest first)",
+    )
+    parser.add_argument(
+        "--mode",
+        choices=("stop", "rolling", "rollback"),
+        help="require this kind of upgrade and check no other (default: check all)",
+    )
     parser.seconds("--timeout", "time limit per spec (default 300)", 300.0)
     parser.count(
         "--liveness-states",

@@ -107,8 +107,10 @@ class Builder(ExpressionBuilder):
     ) -> Upgrading:
         return Upgrading(self.property_declaration(meta, kind, name, above, body, below))
 
-    def previous(self, meta: Meta, path: Token, doc: str | None) -> Upgrading:
-        return Upgrading(tree.Previous(path[1:-1], self._span(meta)))
+    def previous(
+        self, meta: Meta, path: Token, mode: tree.Name | None, doc: str | None
+    ) -> Upgrading:
+        return Upgrading(tree.Previous(path[1:-1], self._span(meta), mode))
 
     def import_declaration(self, meta: Meta, path: tuple[str, ...], *parts: object) -> tree.Import:
         names = tuple(part for part in parts if isinstance(part, tree.Name))

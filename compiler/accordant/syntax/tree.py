@@ -990,10 +990,11 @@ class Migration(Struct, frozen=True):
 
 
 class Previous(Struct, frozen=True):
-    """`upgrades from "path"`."""
+    """`upgrades from "path" by mode`."""
 
     path: str
     span: Span
+    mode: Name | None = None
 
 
 class Protocol(Struct, frozen=True):
