@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
@@ -136,3 +137,11 @@ def test_check_tells_a_module_that_was_not_proved_from_one_that_was(work: Path) 
     run("build", "--unproved", "once.accord")
     assert run("build", "--check", "once.accord").code == 1
     assert run("build", "--check", "--unproved", "once.accord").code == 0
+
+
+def test_json_lists_the_modules_and_their_notes(work: Path) -> None:
+    result = run("build", "paxos", "pn_counter", "--unproved", "--json")
+    paxos, counter = json.loads(result.out)
+    assert (result.code, paxos["status"], paxos["module"]) == (0, "written", "generated/paxos.py")
+    assert [(note["role"], note["variable"]) for note in paxos["notes"]] == [("Learner", "votes")]
+    assert counter["notes"] == []

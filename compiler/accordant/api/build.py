@@ -15,6 +15,7 @@ from accordant.api.result import Result, Views, Warnings
 from accordant.api.upgrade_plan import Plan, plan_of
 from accordant.api.verdicts import Mode, Settings, previous_of
 from accordant.api.versions import previous as entry_of
+from accordant.check.growth import growing
 from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.emit import emit, module_name
 from accordant.emit.output import write_modules
@@ -114,9 +115,10 @@ def build_all(
 
 def _result(one: Compiled, path: Path, source: str, proved: bool, check: bool) -> BuildResult:
     status: Literal["written", "current", "stale"]
-    spec = one.source.path
+    spec, notes = one.source.path, _notes(one)
     if not check:
         status, text = "written", f"{path}: written{'' if proved else ', not proved'}\n"
+        text += "".join(f"{spec}:{note['line']}: note: {note['message']}\n" for note in notes)
         outcomes = []
     elif _read(path) == source:
         status, text = "current", ""
@@ -133,8 +135,21 @@ def _result(one: Compiled, path: Path, source: str, proved: bool, check: bool) -
         path=path,
         source=source,
         proved=proved,
-        _views=Views(lambda: text, lambda: data, lambda: outcomes),
+        _views=Views(lambda: text, lambda: {**data, "notes": notes}, lambda: outcomes),
     )
+
+
+def _notes(one: Compiled) -> list[dict[str, str | int]]:
+    return [
+        {
+            "kind": "growth",
+            "role": growth.role.type.name,
+            "variable": growth.variable.name,
+            "line": growth.variable.span.line,
+            "message": growth.message,
+        }
+        for growth in growing(one.protocol)
+    ]
 
 
 def _targets(paths: Sequence[Path], output: Path, compiled: list[Compiled]) -> dict[Path, Compiled]:

@@ -192,6 +192,7 @@ def _build_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.directory("--output", "output directory (default: generated)", Path("generated"))
     parser.flag("--unproved", "skip verification; the module's header records this")
     parser.flag("--check", "write nothing; fail if a module is out of date")
+    parser.flag("--json", "print the results as JSON")
     _proof_options(parser)
     add_publishing(parser)
     parser.set_defaults(run=lazily("checks", "build"))

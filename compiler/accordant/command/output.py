@@ -76,6 +76,7 @@ def output(options: Namespace, command: str) -> Iterator[Output]:
                 raise
             finally:
                 if as_json and command != "verify" and shown.results:
-                    bar.write(json.dumps(shown.results[0].data, indent=2) + "\n")
+                    data = [result.data for result in shown.results]
+                    bar.write(json.dumps(data if command == "build" else data[0], indent=2) + "\n")
         if as_json and command == "verify":
             print(json.dumps([result.data for result in shown.results], indent=2))
