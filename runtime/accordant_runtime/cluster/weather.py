@@ -14,10 +14,10 @@ import asyncio
 from random import Random
 from typing import Any, Final
 
-from accordant_runtime.contract import NodeId, links
+from accordant_runtime.contract import NodeId
 from accordant_runtime.host.host import Host
-from accordant_runtime.wire.frames import FIRST_MESSAGE
 from accordant_runtime.wire.messages import Body
+from accordant_runtime.wire.versions import kinds
 
 _BREAKS: Final = 0.25
 """The share of the faults of a durable link that break its connection."""
@@ -31,9 +31,7 @@ class WeatheredHost(Host):
         self._share = 0.0
         self._delay = 0.0
         self._luck = Random()
-        table, classes = links(self.module), self.module.MESSAGES.values()
-        kinds = enumerate(classes, FIRST_MESSAGE)
-        self._once = {kind for kind, class_ in kinds if class_ in table and table[class_].once}
+        self._once = kinds(self.module, lambda link: link.once)
         self._next_fault: asyncio.TimerHandle | None = None
 
     def weather(self, share: float, delay: float) -> None:

@@ -13,6 +13,7 @@ import asyncio
 import socket
 import ssl
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -61,18 +62,20 @@ from accordant_runtime.host.statistics import MetricsServer, Statistics, Variabl
 from accordant_runtime.host.steps import Steps
 from accordant_runtime.host.tls import check_certificate, dial_context, server_context
 from accordant_runtime.host.trace import Trace
+from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
 from accordant_runtime.large import LARGE, large_parts
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
 from accordant_runtime.storage.count import CountFile, read_count
 from accordant_runtime.storage.directory import StorageError, is_full
-from accordant_runtime.storage.store import Identity, SqliteStore, Store, notes_of
+from accordant_runtime.storage.store import Identity, OtherVersion, SqliteStore, Store, notes_of
 from accordant_runtime.wire.frames import DEFAULT_LIMIT, FrameError
 from accordant_runtime.wire.hello import FORMAT, Hello
 from accordant_runtime.wire.links import LinkError
-from accordant_runtime.wire.messages import Body, MessageCodec
+from accordant_runtime.wire.messages import Body
 from accordant_runtime.wire.numbers import AheadError
 from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT
+from accordant_runtime.wire.versions import Discarded, message_codec
 
 TAKEN: Final = "taken"
 """The file with the number up to which the application has taken all outputs."""
@@ -93,6 +96,7 @@ class Options:
     messages and large ones each for themselves (host/peer.py). `outbox_limit` bounds the
     unacknowledged fifo and reliable messages to each node (host/links.py). `serve_clients` lets
     clients make requests and see outputs, which otherwise only administrators may.
+    `unproved_upgrade` migrates data although that upgrade is not proved (host/upgrade.py).
     """
 
     insecure_listen: bool = False
@@ -105,6 +109,7 @@ class Options:
     inbox_limit: int = 20_000
     outbox_limit: int = 256 * 1024 * 1024
     serve_clients: bool = False
+    unproved_upgrade: bool = False
 
 
 DEFAULT_OPTIONS: Final = Options()
@@ -168,7 +173,7 @@ class Host:
         self._links: Links | None = None
         members = self._roles = nodes(module, self.cluster)
         self._addresses = {peer: config.nodes[peer].address for peer in members if peer != id}
-        self._codec = MessageCodec(
+        self._codec = message_codec(
             module,
             members,
             own=id,
@@ -229,9 +234,7 @@ class Host:
         self._listener = listener
         module, options = self.module, self.options
         own = identity(module, self._cluster_config, self.id)
-        self._store = store = open_data(
-            self._cluster_config, self._data, module, own, self._open_store
-        )
+        self._store = store = self._open(own)
         self.copies.store = store
         doubtful = [id for id, role in self._roles.items() if role in forgeable(module)]
         self._disks = Disks(self._data, doubtful, lambda error: loop.call_soon(self.fail, error))
@@ -295,6 +298,9 @@ class Host:
             once={class_ for class_, link in links(module).items() if link.once},
             strict=bool(assumed(module, self.cluster)),
         )
+        self._peers.dialects.load(
+            module, self._cluster_config, self.id, owners, notes, lambda: self._codec, self.logger
+        )
         self._peers.adopt = self._sessions.adopt
         outbox, mark = self._outputs(store)
         self._steps = steps = Steps(
@@ -340,6 +346,15 @@ class Host:
                     risk="a node that starts on an empty disk can lose acknowledged writes",
                     advice="put `require_init = true` at the top of the cluster file",
                 )
+
+    def _open(self, own: Identity) -> Store:
+        """Open the store, after migrating it if it is of an earlier version."""
+        module, config, data = self.module, self._cluster_config, self._data
+        with suppress(OtherVersion):
+            return open_data(config, data, module, own, self._open_store)
+        override = TYPES_ONLY if self.options.unproved_upgrade else None
+        migrate(module, self.id, config, data, logger=self.logger, override=override)
+        return open_data(config, data, module, own, self._open_store)
 
     async def _open_clock(self, notes: Mapping[Any, Any]) -> NodeClock | None:
         """Return the clock behind `now`, if the module has clocks."""
@@ -605,7 +620,7 @@ class Host:
             raise LinkError(f"a frame of kind {kind} outside its durable link")
         try:
             message = self._codec.decode(kind, body, peer)
-        except AheadError as error:
+        except (AheadError, Discarded) as error:
             assert self._peers is not None
             self._peers.ignore(peer, error)
             return

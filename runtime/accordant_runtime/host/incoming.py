@@ -24,6 +24,7 @@ from accordant_runtime.storage.files import ValueFile
 from accordant_runtime.wire.frames import KIND_SIZE, FrameError, FrameReader
 from accordant_runtime.wire.links import OVERHEAD, WINDOW, LinkError
 from accordant_runtime.wire.numbers import AheadError
+from accordant_runtime.wire.versions import SKIP, VERSION, Discarded, skipped
 
 RETRY_SECONDS: Final = 0.5
 """The pause before a message that was ahead, or that the application refused, is tried again."""
@@ -85,6 +86,8 @@ class Incoming:
         self.received += len(new)
         self._sizes.append((self.received, size))
         self._held += size
+        if shift := self._intake.peers.members[self.peer].shift:
+            new = [(kind + shift, body) for kind, body in new]
         self._waiting.extend(new)
         self._intake.peers.statistics.received[self.peer] += len(new)
         self._advance()
@@ -118,8 +121,16 @@ class Incoming:
             kind, body = waiting[0]
             try:
                 if kind not in kinds:
+                    if kind % VERSION == SKIP:
+                        raise skipped(body)
                     raise LinkError(f"a frame of kind {kind} on a durable link")
                 message = decode(kind, body, peer)
+            except Discarded as error:
+                waiting.popleft()
+                prepared = False
+                intake.peers.ignore(peer, error)
+                add(LINKED, error, self)
+                continue
             except AheadError as error:
                 intake.peers.ignore(peer, error)
                 self.delay(RETRY_SECONDS)

@@ -18,6 +18,7 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from itertools import islice
 from typing import Any, Final
 
@@ -28,7 +29,9 @@ from accordant_runtime.host.events import COMMIT, DELIVER, FIRST, LINKED, REQUES
 from accordant_runtime.host.incoming import Incoming, Intake
 from accordant_runtime.host.outgoing import OUTBOX, Loopback, Note, Outgoing, Packer
 from accordant_runtime.host.peer import MOST_AT_ONCE, Peer
-from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError, frame
+from accordant_runtime.host.upgrade_links import RunTranslator
+from accordant_runtime.versions import upgrades
+from accordant_runtime.wire.frames import FrameError, frame
 from accordant_runtime.wire.links import (
     ACK,
     MORE,
@@ -40,6 +43,7 @@ from accordant_runtime.wire.links import (
     run_frames,
 )
 from accordant_runtime.wire.pieces import Large
+from accordant_runtime.wire.versions import Discarded, kinds
 
 OPEN, HALF, FULL = range(3)
 """Backpressure levels."""
@@ -60,9 +64,7 @@ _LOG_SECONDS: Final = 10.0
 
 def durable_kinds(module: Module) -> frozenset[int]:
     """Return the frame kinds of the messages that travel on durable links."""
-    table = links(module)
-    kinds = enumerate(module.MESSAGES.values(), FIRST_MESSAGE)
-    return frozenset(kind for kind, class_ in kinds if class_ in table and table[class_].durable)
+    return kinds(module, lambda link: link.durable)
 
 
 class Channel:
@@ -76,6 +78,7 @@ class Channel:
         self.unacknowledged = 0  # bytes received since the last acknowledgement
         self.interrupted = 0  # messages that were in flight when a connection ended
         self.level: int | None = None  # the peer's; None until it has sent its status
+        self.skips = False  # whether the peer has shown that it understands `SKIP` frames
         self.announced: tuple[int, int] | None = None  # this node's status, as last sent
         self.frames: Iterator[list[bytes | memoryview]] | None = None  # the rest of a run
 
@@ -111,6 +114,7 @@ class Links:
         self._peers = peers = intake.peers
         self._add = intake.add
         self._encode = encode
+        self._translator = RunTranslator(module, notes, peers) if upgrades(module) else None
         self._wake = wake
         self._limit = limit
         self._half = limit // 2
@@ -158,7 +162,10 @@ class Links:
                 yield event
                 continue
             _, message, link = event
-            yield DELIVER, message, link.peer
+            if message.__class__ is Discarded:
+                yield COMMIT, {"from": link.peer, **message.record}, None
+            else:
+                yield DELIVER, message, link.peer
             self.dirty = True
             if link is loopback:
                 loopback.consume()
@@ -322,6 +329,9 @@ class Links:
     def finish(self) -> None:
         """Postpone no commit and no acknowledgement any more."""
         self._finishing = True
+        if self._translator and any(c.outgoing.garbage for c in self.channels.values()):
+            self.dirty = True  # acknowledged runs would stand in the way of a rollback
+            self._add(COMMIT, None, None)
         self._acknowledge()
 
     def _acknowledge(self) -> None:
@@ -352,6 +362,7 @@ class Links:
         """Forget the state of a connection."""
         channel = self.channels[peer]
         channel.level = channel.announced = channel.frames = None
+        channel.skips = False
         channel.interrupted += channel.outgoing.rewind()
         channel.incoming.disconnected()
 
@@ -369,7 +380,11 @@ class Links:
             return
         if kind == RUN and len(body) >= RUN_HEADER.size:
             level, count, first = RUN_HEADER.unpack_from(body)
+            empty = len(body) == RUN_HEADER.size
+            channel.skips |= empty
             self._status(channel, level, count)
+            if empty:
+                return
             channel.incoming.begin(first)
             channel.unacknowledged += channel.incoming.feed(body[RUN_HEADER.size :])
         elif kind == ACK and len(body) == STATUS.size:
@@ -413,7 +428,8 @@ class Links:
             parts = None if channel.frames is None else next(channel.frames, None)
             if parts is None:
                 channel.frames = None
-                run = channel.outgoing.transmit()
+                translate = self._translator and partial(self._translator, peer.id, channel.skips)
+                run = channel.outgoing.transmit(translate)
                 if run is None:
                     break
                 header, announced = RUN_HEADER.pack(*status, run.first), status
@@ -427,7 +443,10 @@ class Links:
                 return
         if announced != status:
             urgent = acknowledge or self._finishing or channel.pressed
-            if urgent or announced is None or announced[0] != self.level:
+            if announced is None:
+                connection.transport.write(frame(RUN, RUN_HEADER.pack(*status, 0)))
+                announced = status
+            elif urgent or announced[0] != self.level:
                 connection.transport.write(frame(ACK, STATUS.pack(*status)))
                 announced = status
             elif self._alarm is None:

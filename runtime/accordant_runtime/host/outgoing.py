@@ -155,13 +155,14 @@ class Outgoing:
         self._new.clear()
         self._committed = self.end
 
-    def transmit(self) -> Run | None:
-        """Return the next run, if the window has room for it."""
+    def transmit(self, translate: Callable[[Run], Run | None] | None = None) -> Run | None:
+        """Return the next run, if the window has room for it; `translate` may hold it back."""
         if not self._waiting or self._window >= WINDOW or self._waiting[0].problem:
             return None
-        run = self._waiting.popleft()
-        self._transmitted.append(run)
-        self._window += run.size
+        run = self._waiting[0] if translate is None else translate(self._waiting[0])
+        if run is not None:
+            self._transmitted.append(self._waiting.popleft())
+            self._window += run.size
         return run
 
     def rewind(self) -> int:

@@ -65,6 +65,18 @@ class Link(Protocol):
         """Close the connection at once."""
 
 
+class Spoken(Protocol):
+    """An earlier version of the spec that a peer has (`host/upgrade_peers.py`)."""
+
+    @property
+    def version(self) -> str:
+        """Its hash."""
+
+    @property
+    def shift(self) -> int:
+        """What is added to the kinds of its frames."""
+
+
 class Peer:
     """Another node: the connection to it, if there is one, and what waits to be sent.
 
@@ -82,6 +94,7 @@ class Peer:
         "_statistics",
         "address",
         "connection",
+        "dialect",
         "id",
         "large",
         "queue",
@@ -99,6 +112,7 @@ class Peer:
         self.id = id
         self.address = address
         self.connection: Link | None = None
+        self.dialect: Spoken | None = None  # of the last connection, and of what waits
         self.queue: deque[bytes] = deque()
         self.size = 0
         self.large: deque[Large] = deque()
@@ -210,6 +224,20 @@ class Peer:
         self.disconnect()
         self.connection = connection
         self.resume()
+
+    def take_back(self) -> list[bytes | Large]:
+        """Disconnect, and remove and return all that waits."""
+        self.disconnect()
+        waiting: list[bytes | Large] = [*self.queue, *self.large]
+        self.queue.clear()
+        self.large.clear()
+        self.size = self._large_size = 0
+        return waiting
+
+    @property
+    def shift(self) -> int:
+        """What is added to the kinds of its messages, to mark their version."""
+        return 0 if self.dialect is None else self.dialect.shift
 
     def disconnect(self) -> None:
         """Send on no connection any more; the message that was under way is lost."""

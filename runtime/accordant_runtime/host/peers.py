@@ -30,6 +30,7 @@ from accordant_runtime.host.config import Address
 from accordant_runtime.host.peer import Limits, Peer
 from accordant_runtime.host.statistics import Statistics
 from accordant_runtime.host.tls import certified
+from accordant_runtime.host.upgrade_peers import AGAIN, Dialects
 from accordant_runtime.wire.calls import CLIENT
 from accordant_runtime.wire.frames import BYTES, FIRST_MESSAGE, REFUSAL, FrameError, FrameReader
 from accordant_runtime.wire.hello import (
@@ -159,12 +160,12 @@ class Connection(asyncio.Protocol):
         peers = self._peers
         try:
             if self.peer is not None:
-                peer, receive = self.peer.id, peers.receiver.message
+                peer, shift, receive = self.peer.id, self.peer.shift, peers.receiver.message
                 for kind, body in self._reader.feed(data):
                     if kind < FIRST_MESSAGE:
                         self._take(peer, kind, body)
                     else:
-                        receive(peer, kind, body)
+                        receive(peer, kind + shift, body)
                 if peers.receiver.busy:
                     peers.hold(self)
                 return
@@ -194,7 +195,7 @@ class Connection(asyncio.Protocol):
         if kind == BYTES:
             self._peers.receiver.received(peer, bytes(body))
         else:
-            self._peers.receiver.message(peer, kind, body)
+            self._peers.receiver.message(peer, kind + self._peers.members[peer].shift, body)
 
     def eof_received(self) -> None:
         """Close when the other side has ended; a frame that has begun is one too few."""
@@ -241,9 +242,8 @@ class Connection(asyncio.Protocol):
             self.transport.write(encode_hello(hello))
         else:
             disks = self._peers.receiver.introduce(peer.id)
-            self.transport.write(
-                encode_hello(hello) + encode_shared({**self._peers.shared, **disks})
-            )
+            shared = (self._peers.dialects.of(hello.spec) or self._peers).shared
+            self.transport.write(encode_hello(hello) + encode_shared({**shared, **disks}))
 
     def _shake(self, data: bytes) -> None:
         frames = self._reader.feed(data)
@@ -251,7 +251,8 @@ class Connection(asyncio.Protocol):
             if self._hello is not None:
                 said, peer = decode_shared(kind, body), self._peers.members[self._hello.sender]
                 disk, known = said.pop(DISK, ""), said.pop(KNOWN, "")
-                problem = difference(self._peers.shared, said)
+                own = (self._peers.dialects.of(self._hello.spec) or self._peers).shared
+                problem = difference(own, said)
                 if problem is not None:
                     self._object("cluster", problem)
                     return
@@ -303,20 +304,24 @@ class Connection(asyncio.Protocol):
         peers, peer = self._peers, self._expected
         if peer is None or self._said is None:
             raise FrameError("a refusal without a preceding handshake")
-        other = fallback(self._said, reason, peers.legacy)
+        other = fallback(self._said, reason, peers.dialects.named(reason) or peers.legacy)
+        if reason == AGAIN:
+            other = peers.hello(peer.id)
         if other is not None:
             peers.fallbacks[peer.id] = other
         elif peers.refusals.get(peer.id) != reason:
             peers.refusals[peer.id] = reason
-            peers.logger.error("refused by peer", **self._about(), reason=reason)
+            about = self._about() | peers.dialects.advice(reason)
+            peers.logger.error("refused by peer", **about, reason=reason)
         self.abort()
 
     def _problem(self, hello: Hello) -> str | None:
         own = self._peers.hello("" if self._expected is None else self._expected.id)
-        problem = objection(own, hello, self._peers.legacy)
+        dialect = self._peers.dialects.of(hello.spec)
+        problem = objection(own, hello, hello.spec if dialect else self._peers.legacy)
         if problem is not None:
             return problem
-        if hello.format == OLDER and self._peers.strict:
+        if hello.format == OLDER and (dialect or self._peers).strict:
             return "it runs an older runtime, which does not provide what the spec assumes"
         if hello.sender not in self._peers.members:
             return f"no other node of the cluster is called {hello.sender!r:.80}"
@@ -324,6 +329,8 @@ class Connection(asyncio.Protocol):
             return f"it claims to be {hello.sender}, but its certificate is for {self._certified}"
         if self._expected is None and hello.sender > own.sender:
             return f"{own.sender} dials {hello.sender}, not the other way round"
+        if dialect and self._expected is None and not self._peers.dialects.believes(hello.sender):
+            return AGAIN
         return None
 
     def _welcome(self, peer: Peer) -> None:
@@ -339,12 +346,16 @@ class Connection(asyncio.Protocol):
             peers.logger.warning(
                 "older peer, which does not say what cluster it is of", peer=peer.id
             )
-        old = peer.connection
+        old, dialect = peer.connection, peers.dialects.of(self._hello.spec)
+        if dialect is not peer.dialect:
+            peers.dialects.switch(peer, dialect)
         self.peer = peer
         self._reader.limit = peers.limits.frame
         peers.refusals.pop(peer.id, None)
         peers.statistics.connected[peer.id] = 1
-        peers.logger.info("connected", peer=peer.id)
+        peers.logger.info(
+            "connected", peer=peer.id, **{"older": dialect.version} if dialect else {}
+        )
         peer.connect(self)
         for service in peers.services:
             service.connected(peer.id)
@@ -357,7 +368,8 @@ class Connection(asyncio.Protocol):
     def _refuse(self, reason: str, text: str, *, gently: bool = False) -> None:
         """Close the connection, count that and log it; gently: what was written still goes."""
         self._peers.statistics.refuse(reason)
-        self._peers.logger.warning("refused", kind=reason, reason=text, **self._about())
+        about = self._about() | self._peers.dialects.advice(text)
+        self._peers.logger.warning("refused", kind=reason, reason=text, **about)
         if gently:
             self.transport.close()
             self._end()
@@ -414,6 +426,7 @@ class Peers:
     ) -> None:
         """`once` are the messages whose copies count; `strict` refuses the older handshake."""
         self.services: list[Service] = []
+        self.dialects = Dialects()
         self.adopt: Callable[[asyncio.Transport, bytes], None] | None = None  # takes clients
         self.strict = strict
         self._once = once
@@ -465,14 +478,17 @@ class Peers:
             peer = members[receiver]
             if peer.large and type(message) not in self._once and peer.carries(message):
                 continue
-            if message is not last:
-                try:
-                    last, data = message, encode(message)
-                except FrameError as error:
-                    last, data = None, b""
-                    self.statistics.dropped[receiver] += 1
-                    self.logger.error("message too large, lost", peer=receiver, reason=str(error))
+            try:
+                if peer.dialect is not None:
+                    touched[receiver] = peer
+                    self.dialects.send(peer, message)
                     continue
+                if message is not last:
+                    last, data = message, encode(message)
+            except FrameError as error:
+                self.statistics.dropped[receiver] += 1
+                self.logger.error("message too large, lost", peer=receiver, reason=str(error))
+                continue
             if isinstance(data, bytes):
                 peer.put(data)
                 touched[receiver] = peer
@@ -574,6 +590,9 @@ class Peers:
                     # When dialing is over, a connection to a peer still serves until `close`.
                     if connection.peer is None:
                         connection.abort()
+                if peer.id in self.fallbacks:
+                    await asyncio.sleep(SHORTEST_PAUSE)
+                    continue
                 if connection.peer is not None and not connection.refused:
                     pause = SHORTEST_PAUSE
             await asyncio.sleep(pause * (0.5 + self._random.random()))

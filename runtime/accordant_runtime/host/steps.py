@@ -446,6 +446,8 @@ class Steps:
                 continue
             elif kind == COMMIT or content == "go on":
                 batch.size += 1  # no step, but something to store, such as that the node is back
+                if trace is not None and isinstance(content, dict):
+                    trace.discarded(content)
                 continue
             else:
                 effects = start() if content == "start" else recover()

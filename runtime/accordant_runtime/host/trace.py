@@ -134,6 +134,10 @@ class Trace:
         done = None if effects is None else [codec.encode_effect(effect) for effect in effects]
         self._add({"step": encode_step(codec, step), "effects": done})
 
+    def discarded(self, record: Mapping[str, Any]) -> None:
+        """Note that a message of another version was consumed from its link without a step."""
+        self._add({"discarded": record})
+
     def batch(self, commit: int) -> None:
         """Write the steps that were noted; `commit` is the number of commits that is to follow."""
         self._add({"batch": commit, **self._times()})

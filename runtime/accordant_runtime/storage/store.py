@@ -110,6 +110,17 @@ class MissingData(StorageError):
     """A directory that must hold a node's data holds none."""
 
 
+class OtherVersion(StorageError):
+    """A directory holds data of another version of the spec; `stored` is its identity record."""
+
+    def __init__(self, directory: Path, module: Module, stored: Mapping[str, str]) -> None:
+        super().__init__(
+            f"{directory} holds the data of another version of the spec (by its hash): "
+            f"{stored.get('spec_sha256')}; this one is {module.SPEC_SHA256}{_remedy(module)}"
+        )
+        self.stored = stored
+
+
 class StoreFailure(AccordantError):
     """A commit has failed, or a value cannot be stored; the node must stop, and tell nobody."""
 
@@ -365,10 +376,11 @@ class SqliteStore:
         for name, what in _WHAT.items():
             own = getattr(identity, name)
             if stored.get(name) != own and name not in self._hashes:
-                remedy = _remedy(self._module) if name == "spec_sha256" else ""
+                if name == "spec_sha256":
+                    raise OtherVersion(self.directory, self._module, stored)
                 raise StorageError(
                     f"{self.directory} holds the data of another {what}: "
-                    f"{stored.get(name)}; this one is {own}{remedy}"
+                    f"{stored.get(name)}; this one is {own}"
                 )
         self.zero = stored.get("zero", identity.earlier)
         self._silent = self.zero != stored.get("zero", "") or bool(
@@ -581,15 +593,14 @@ def _both_hashes(stored: Mapping[str, str], own: str, module: Module) -> dict[st
 
 
 def _remedy(module: Module) -> str:
-    """Return how to go on with the data of another version of the spec.
-
-    All nodes have to go down for another version. Where some never come back from that, the version
-    that the data is of has no more use for it than this one.
-    """
+    """Return the advice for data of another version. An upgrade restarts every node."""
     anew = "start a new cluster, with new data directories for all nodes"
     lost = sorted(getattr(module, "GIVEN_UP", ()))
     if not lost:
-        return f". Keep using the module that wrote this data, or {anew}"
+        return (
+            ". To migrate it, build this module with `accordant build NEW --from OLD` and start "
+            "the node. If the data is the newer, convert it with `accordant node NEW --rollback`"
+        )
     return f". A {lost[0]} cannot restart after going down, under any version of the spec: {anew}"
 
 
@@ -646,6 +657,7 @@ def _keep_room(directory: Path) -> None:
         else:
             with kept.open("r+b") as file:
                 file.write(bytes(_HEADER))
+                file.truncate(_ROOM)  # a large transaction may have filled the disk with it
             kept.replace(log)
 
 

@@ -10,7 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from accordant_runtime.contract import Module, NodeId, sends
+from accordant_runtime.contract import Module, NodeId, links, sends
+from accordant_runtime.versions import upgrades
 from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError
 
 
@@ -30,7 +31,15 @@ class Hearing:
         self._roles = roles
         self._own = own
         self._names = dict(enumerate(module.MESSAGES, FIRST_MESSAGE))
-        self.kinds = {peer: self._kinds(sends(module, role)) for peer, role in roles.items()}
+        # A peer's outbox may still have what it sent in an earlier version.
+        versions = [
+            module,
+            *(upgrade.old for upgrade in upgrades(module).values() if links(module)),
+        ]
+        self.kinds = {
+            peer: frozenset().union(*(self._kinds(sends(version, role)) for version in versions))
+            for peer, role in roles.items()
+        }
 
     def _kinds(self, ways: frozenset[tuple[str, str]] | None) -> frozenset[int]:
         role = self._roles[self._own]
