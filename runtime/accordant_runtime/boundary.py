@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import lru_cache, partial
 from operator import is_
-from typing import Any, Final, TypeAlias
+from typing import Any, TypeAlias
 
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.frozen import FrozenMap
@@ -58,7 +58,10 @@ class Boundary:
         return answer if convert is None else convert(answer)
 
 
-boundary_of: Final = lru_cache(maxsize=16)(Boundary)
+@lru_cache(maxsize=16)
+def boundary_of(module: Any, pack: Convert = pack) -> Boundary:
+    """Return the `Boundary` of a module, made once."""
+    return Boundary(module, pack)
 
 
 def pack_unhashable(value: Any) -> Any:

@@ -1,0 +1,1 @@
+"""Tests of embedded nodes, clients and payloads."""

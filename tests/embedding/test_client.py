@@ -2,8 +2,11 @@
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
+from accordant.api.versions import previous
+from accordant.emit import emit
 from accordant_runtime import (
     AccessDenied,
     ClientError,
@@ -18,9 +21,19 @@ from accordant_runtime import (
 )
 from accordant_runtime.host.certificates import make_authority, make_client, make_node
 
+from tests.compiling import compile_text
 from tests.embedding.shops import BASKET, ORDERS, both, cluster_file, node
+from tests.emit.building import loaded_text
 
 Place, Done = ORDERS.Place, ORDERS.Done
+TEXT = Path(__file__).with_name("orders.accord").read_text()
+NEW = compile_text(
+    TEXT.replace("Place(order: Order)", "Place(order: Order, urgent: bool = false)\nrequest Ping")
+    .replace("Place(order) when", "Place(order, _) when")
+    .replace("    on recover:", "    on request Ping:\n        output Pong\n\n    on recover:")
+    .replace("Done(order: Order)", "Done(order: Order, late: bool = false)\noutput Pong"),
+    "o.accord",
+)
 
 
 @pytest.fixture
@@ -106,7 +119,7 @@ def test_the_blocking_client_is_shared_by_threads(file):
         connect_blocking(ORDERS, "s1", file, certificate="alice", timeout=0.1)
 
 
-def test_errors_that_waiting_cannot_fix_come_at_once(file, monkeypatch):
+def test_errors_that_waiting_cannot_fix_come_at_once(file):
     with pytest.raises(ConfigError, match="pass `certificate=`"):
         connect(ORDERS, "s1", file)
     with pytest.raises(ConfigError, match="`accordant certs client` creates it"):
@@ -118,11 +131,34 @@ def test_errors_that_waiting_cannot_fix_come_at_once(file, monkeypatch):
         async with node(file, "s1"):
             with pytest.raises(AccessDenied, match="--serve-clients"):
                 await client(file, timeout=None).__aenter__()
-        async with node(file, "s1", serve_clients=True) as shop:
-            other = type("Other", (), {"PROTOCOL": "Orders", "SPEC_SHA256": "0" * 64})
-            monkeypatch.setattr(shop.host, "module", other)
+        async with node(file, "s1", serve_clients=True):
+            unrelated = loaded_text(emit(NEW.protocol, spec_path="o", proved=False), "orders_other")
             with pytest.raises(ClientError, match="use the node's module"):
-                await client(file, timeout=None).__aenter__()
-            monkeypatch.undo()
+                await connect(unrelated, "s1", file, certificate="alice", timeout=None).__aenter__()
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("newer", ["node", "client"])
+def test_the_newer_side_speaks_the_older_version(tmp_path, newer):
+    earlier = previous(compile_text(TEXT, "o.accord"), NEW, proved=None, reason="", rollback=False)
+    new = loaded_text(
+        emit(NEW.protocol, spec_path="o", proved=False, upgrades=[earlier]), "orders_2"
+    )
+    runs, uses = (new, ORDERS) if newer == "node" else (ORDERS, new)
+    file = cluster_file(tmp_path)
+
+    async def main():
+        async with (
+            node(file, "s1", runs),
+            node(file, "w1", runs),
+            connect(uses, "s1", file) as shop,
+        ):
+            outputs = shop.outputs()
+            assert await shop.call(uses.Place(BASKET), uses.Done) == uses.Done(BASKET)
+            assert await anext(outputs) == uses.Done(BASKET)
+            if uses is new:
+                with pytest.raises(RequestError, match="that s1 runs cannot represent Ping"):
+                    await shop.request(new.Ping())
 
     asyncio.run(main())

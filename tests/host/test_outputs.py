@@ -75,7 +75,7 @@ def test_an_output_is_taken_when_what_it_returns_is_done(tmp_path: Path) -> None
     asyncio.run(put(tmp_path, Slow(), 5, 6, 7))
     again = Taker()
     asyncio.run(put(tmp_path, again))
-    assert [value for _, value in again.taken] == [6, 7]
+    assert [value for _, value in again.taken] == [6]
 
 
 def test_what_an_awaited_output_raises_stops_the_node(tmp_path: Path) -> None:

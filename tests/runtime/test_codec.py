@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 from accordant_runtime.codec import Codec, CodecError
+from accordant_runtime.payloads import unpack
 from accordant_runtime.simulation.testing import values
 from accordant_runtime.types import OpaqueShape
 from hypothesis import given, settings
@@ -69,12 +70,15 @@ def test_opaque_values_come_back(value: object) -> None:
     assert type(back) is type(value)
 
 
-@pytest.mark.parametrize(
-    "data", [{}, {"bytes": "%"}, {"bytes": 1}, {"text": "YQ=="}, {"bytes": "YQ==", "more": 1}]
-)
+@pytest.mark.parametrize("data", [{"bytes": "%"}, {"bytes": 1}, [{"bytes": []}]])
 def test_what_is_no_opaque_value(data: Any) -> None:
     with pytest.raises(CodecError, match="is not a value"):
         CODEC.decode(OpaqueShape("Value"), data)
+
+
+@pytest.mark.parametrize("data", [{}, {"text": "YQ=="}, {"bytes": "YQ==", "more": 1}])
+def test_any_other_object_is_a_dict(data: Any) -> None:
+    assert unpack(CODEC.decode(OpaqueShape("Value"), data)) == data
 
 
 def test_numbers_that_json_has_no_word_for() -> None:

@@ -9,14 +9,13 @@ from __future__ import annotations
 import asyncio
 import weakref
 from collections import deque
-from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from random import random
 from typing import Any, Final, Self
 
-from accordant_runtime.boundary import Boundary
-from accordant_runtime.codec import Codec, CodecError, Json
+from accordant_runtime.boundary import boundary_of
+from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Message, Module, NodeId, legacy_hash
 from accordant_runtime.counterparts import adopted, translated
 from accordant_runtime.embedding.blocking import Blocking, BlockingClient
@@ -25,11 +24,15 @@ from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
 from accordant_runtime.host.calling import ignored
 from accordant_runtime.host.channel import Channel
+from accordant_runtime.host.client_codec import client_codec
 from accordant_runtime.host.config import ClusterConfig, ConfigError, TlsFiles
 from accordant_runtime.host.peers import LONGEST_PAUSE, SHORTEST_PAUSE
 from accordant_runtime.host.requests import Requests
 from accordant_runtime.host.tls import client_context
+from accordant_runtime.integers import show
 from accordant_runtime.load import ModuleLike, load
+from accordant_runtime.payloads import PayloadError
+from accordant_runtime.versions import upgrade_from
 from accordant_runtime.wire.calls import ClientError, Disconnected, OutputsMissed, Unavailable
 
 MOST_UNREAD: Final = 100_000
@@ -91,8 +94,6 @@ class Client(Endpoint):
             raise ConfigError("the cluster uses TLS: pass `certificate=`, see `accordant certs`")
         elif certificate is not None:
             raise ConfigError("a certificate was given, but the cluster file has no [tls]")
-        self._codec, self._boundary = Codec(module), Boundary(module)
-        self._names: Mapping[type, str] = {kind: name for name, kind in module.OUTPUTS.items()}
         self._requests = Requests(module, {id: each.role for id, each in config.nodes.items()})
         self._channel: Channel | None = None
         self._connecting = asyncio.Lock()
@@ -149,14 +150,17 @@ class Client(Endpoint):
             raise
 
     async def _open(self) -> None:
-        channel = await Channel.open(self._node.address, self._tls, self.id)
+        channel = await Channel.open(
+            self._node.address, self._tls, self.id, self.module.SPEC_SHA256
+        )
         module, welcome = self.module, channel.welcome
-        if welcome["spec"] not in (module.SPEC_SHA256, legacy_hash(module)):
+        same = welcome["spec"] in (module.SPEC_SHA256, legacy_hash(module))
+        if not same and upgrade_from(module, welcome["spec"]) is None:
             await channel.__aexit__()
             raise ClientError(
                 f"{self.id} runs {welcome['protocol']} with the hash {welcome['spec']:.12}, but "
                 f"the client has {module.PROTOCOL} with {module.SPEC_SHA256:.12}; use the node's "
-                "module"
+                "module, or one that was built --from it"
             )
         self._channel = channel
         if self.closed:
@@ -175,48 +179,86 @@ class Client(Endpoint):
         After a lost connection it raises `OutputsMissed` once, unless `skip_gaps`, and continues.
         """
         self._check_loop()
-        names = [self._names[kind] for kind in self._kinds(kinds)]
-        like = kinds[0] if kinds else None
-        return RemoteOutputs(
-            self, names, lambda data: translated(self._decoded(data), like), skip_gaps
-        )
+        return RemoteOutputs(self, self._kinds(kinds), kinds[0] if kinds else None, skip_gaps)
 
-    def _encoded(self, request: Message) -> Json:
+    def _checked(self, request: Message) -> Message:
         request = adopted(request, self.module)
-        try:
-            if self._requests.names_nodes(request):
-                # The node checks it: members may have joined that the client's file lacks.
-                return self._codec.encode_message(self._boundary.pack(request))
-        except (CodecError, ValueError) as error:
+        if not self._requests.names_nodes(request):
+            return self._requests.check(self.id, self._node.role, request)
+        try:  # the node checks it: members may have joined that the client's file lacks
+            packed: Message = boundary_of(self.module).pack(request)
+        except PayloadError as error:
             raise RequestError(str(error)) from None
-        return self._codec.encode_message(self._requests.check(self.id, self._node.role, request))
-
-    def _decoded(self, data: Json) -> Any:
-        return self._boundary.unpack(self._codec.decode_message(self.module.OUTPUTS, data))
+        return packed
 
     async def _request(self, request: Message) -> bool:
-        data = self._encoded(request)
-        taken: bool = await (await self.channel()).ask("request", request=data)
-        return taken
+        request = self._checked(request)
+        return await _Calls(self.module, await self.channel()).request(request)
 
     async def _call(
         self, request: Message, kinds: tuple[type, ...], where: Where | None, insist: bool
     ) -> Any:
-        data, names = self._encoded(request), [self._names[kind] for kind in kinds]
-        channel = await self.channel()
+        request = self._checked(request)
+        calls = _Calls(self.module, await self.channel())
         if where is None:
-            asked = channel.ask("call", request=data, outputs=names, wait_if_ignored=insist)
-            return self._decoded(await asked)
-        # A predicate cannot be sent, so the candidates come here.
-        stream = _Stream(channel, names)
+            return await calls.call(request, kinds, insist)
+        stream = _Stream(calls, kinds)  # a predicate cannot be sent, so the candidates come here
         try:
-            taken = await channel.ask("request", request=data)
+            taken = await calls.request(request)
             while stream.queue or taken or insist:
-                if where(output := self._decoded(await stream.next())):
+                if where(output := await stream.next()):
                     return output
             raise ignored(self.id, request)
         finally:
             stream.close()
+
+
+class _Calls:
+    """The operations on one connection, in the version that is spoken on it."""
+
+    def __init__(self, module: Module, channel: Channel) -> None:
+        self.channel = channel
+        self._module = module
+        self._codec = client_codec(module, channel.welcome["spec"])
+
+    async def request(self, request: Message) -> bool:
+        """Return whether the node took a packed request."""
+        return bool(await self.channel.ask("request", request=self._encoded(request)))
+
+    async def call(self, request: Message, kinds: tuple[type, ...], insist: bool) -> Any:
+        """Return the output that answers a packed request."""
+        data = await self.channel.ask(
+            "call",
+            request=self._encoded(request),
+            outputs=self.names(kinds),
+            wait_if_ignored=insist,
+        )
+        if (output := self.decoded(data)) is None:
+            raise ClientError(f"the client's version cannot represent the answer, {data!r:.200}")
+        return output
+
+    def names(self, kinds: tuple[type, ...]) -> list[str]:
+        """Return the names of those classes of outputs that the spoken version has."""
+        spoken = self._codec.spoken.OUTPUTS
+        return [
+            name for name, kind in self._module.OUTPUTS.items() if kind in kinds and name in spoken
+        ]
+
+    def decoded(self, data: Json) -> Any:
+        """Return an output; None if the client's version cannot represent it."""
+        return boundary_of(self._module).unpack(self._codec.decode("OUTPUTS", data))
+
+    def _encoded(self, request: Message) -> Json:
+        try:
+            data = self._codec.encode(request)
+        except CodecError as error:
+            raise RequestError(str(error)) from None
+        if data is None:
+            node = self.channel.welcome["node"]
+            raise RequestError(
+                f"the version that {node} runs cannot represent {show(request):.120}"
+            )
+        return data
 
 
 _UNSENT: Final = "cancelled while connecting"
@@ -225,18 +267,19 @@ _UNSENT: Final = "cancelled while connecting"
 class _Stream:
     """The outputs that arrive over one connection."""
 
-    def __init__(self, channel: Channel, names: list[str]) -> None:
-        self.queue: deque[Json] = deque()
+    def __init__(self, calls: _Calls, kinds: tuple[type, ...]) -> None:
+        self.queue: deque[Any] = deque()
+        self._decoded = calls.decoded
         self._ready = asyncio.Event()
         self._error: BaseException | None = None
-        self._asked = channel.ask("outputs", self._add, outputs=names)
+        self._asked = calls.channel.ask("outputs", self._add, outputs=calls.names(kinds))
         self._asked.add_done_callback(self._end)
 
     def _add(self, item: Json) -> None:
         if len(self.queue) >= MOST_UNREAD:
             self._asked.cancel()
-        elif item is not None:
-            self.queue.append(item)
+        elif item is not None and (output := self._decoded(item)) is not None:
+            self.queue.append(output)
             self._ready.set()
 
     def _end(self, asked: asyncio.Future[Any]) -> None:
@@ -244,7 +287,7 @@ class _Stream:
         self._error = behind if asked.cancelled() else asked.exception()
         self._ready.set()
 
-    async def next(self) -> Json:
+    async def next(self) -> Any:
         """Return the next output; after the last, raise what ended the stream."""
         while not self.queue:
             if self._error is not None:
@@ -263,16 +306,16 @@ class RemoteOutputs(Outputs):
     """Observes a deployed node's outputs. It acknowledges none: the node's application does."""
 
     def __init__(
-        self, client: Client, names: list[str], decode: Callable[[Json], Any], skip_gaps: bool
+        self, client: Client, kinds: tuple[type, ...], like: type | None, skip_gaps: bool
     ) -> None:
-        self._client, self._names, self._decode, self._skip = client, names, decode, skip_gaps
+        self._client, self._kinds, self._like, self._skip = client, kinds, like, skip_gaps
         self._closed = False
         self._stream: _Stream | None = None
         if (channel := client.connected) is not None:
             self._subscribe(channel)
 
     def _subscribe(self, channel: Channel) -> _Stream:
-        self._stream = _Stream(channel, self._names)
+        self._stream = _Stream(_Calls(self._client.module, channel), self._kinds)
         self._unsubscribe = weakref.finalize(self, self._stream.close)
         return self._stream
 
@@ -281,7 +324,7 @@ class RemoteOutputs(Outputs):
         while not self._closed and not client.closed:
             try:
                 stream = self._stream or self._subscribe(await client.channel())
-                return self._decode(await stream.next())
+                return translated(await stream.next(), self._like)
             except (Disconnected, OutputsMissed, Unavailable) as error:
                 gap = self._stream is not None
                 if gap:

@@ -89,7 +89,8 @@ class Endpoint(ABC):
         if callable(answer) and not isinstance(answer, type):
             if where is not None:
                 raise RequestError("give a predicate either as the answer or as `where`, not both")
-            answer, where = (), answer
+            where = answer
+            answer = ()
         given = answer if isinstance(answer, tuple) else (answer,)
         kinds, like = self._kinds(given), given[0] if given else type(request)
         test = where and (lambda output: where(translated(output, like)))

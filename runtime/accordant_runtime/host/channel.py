@@ -44,18 +44,23 @@ class Channel(asyncio.Protocol):
 
     @classmethod
     async def open(
-        cls, address: Address, tls: ssl.SSLContext | None, node: NodeId | None = None
+        cls,
+        address: Address,
+        tls: ssl.SSLContext | None,
+        node: NodeId | None = None,
+        spec: str | None = None,
     ) -> Channel:
         """Connect once, to `node` if one is named. `tls` is from `tls.client_context`.
 
-        Raises `Unavailable` if another attempt may succeed, and otherwise another `ClientError`.
+        `spec` is the hash of the client's module. Raises `Unavailable` if another attempt may
+        succeed, and otherwise another `ClientError`.
         """
         where = str(address) if node is None else f"{node} at {address}"
         channel, loop = cls(where), asyncio.get_running_loop()
         try:
             async with asyncio.timeout(HANDSHAKE_SECONDS):
                 await loop.create_connection(lambda: channel, address.host, address.port, ssl=tls)
-                await channel._greet(tls is not None, node)
+                await channel._greet(tls is not None, node, spec)
         except BaseException as error:
             channel.abort()
             if isinstance(error, ssl.SSLCertVerificationError):
@@ -72,7 +77,7 @@ class Channel(asyncio.Protocol):
             raise
         return channel
 
-    async def _greet(self, tls: bool, node: NodeId | None) -> None:
+    async def _greet(self, tls: bool, node: NodeId | None, spec: str | None) -> None:
         if self.closed.done():
             raise Disconnected
         if tls:
@@ -80,7 +85,7 @@ class Channel(asyncio.Protocol):
             if found is None or node not in (None, found):
                 raise AccessDenied(f"{self._where} has the certificate of {found or 'no node'}")
         self._pending[0] = (welcome := asyncio.get_running_loop().create_future()), None
-        self._transport.write(calls.encode({"version": calls.VERSION}))
+        self._transport.write(calls.encode({"version": calls.VERSION, "spec": spec}))
         self.welcome = await welcome
         if node not in (None, self.welcome.get("node")):
             raise ClientError(f"expected {self._where}, but reached {self.welcome.get('node')}")

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from functools import lru_cache
-from typing import Any, Final
+from typing import Final
 
-from accordant_runtime.codec import Codec, CodecError, Json
+from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Message
 from accordant_runtime.host import calling
 from accordant_runtime.host.application import RequestError
+from accordant_runtime.host.client_codec import ClientCodec, client_codec
 from accordant_runtime.host.sessions import Call, Operation
 from accordant_runtime.host.tls import CLIENT, NODE
 from accordant_runtime.wire.calls import ClientError, OutputsMissed
-
-_codec: Final = lru_cache(maxsize=8)(Codec)
 
 
 async def _status(call: Call) -> Json:
@@ -24,26 +22,28 @@ async def _status(call: Call) -> Json:
 
 async def _request(call: Call, request: Json) -> bool:
     """Step a request; return whether a handler took it."""
-    return await calling.submit(call.host, _decoded(call.host, request))
+    return await calling.submit(call.host, _decoded(call, request))
 
 
 async def _call(call: Call, request: Json, outputs: Json, wait_if_ignored: bool = False) -> Json:
     """Step a request; return the first of the named outputs that equals it in common fields."""
     host = call.host
-    asked, kinds = _decoded(host, request), _kinds(host, outputs)
+    asked, kinds = _decoded(call, request), _kinds(call, outputs)
     output = await calling.call(host, asked, kinds, None, wait_if_ignored)
-    return _codec(host.module).encode_message(output)
+    if (data := _codec(call).encode(output)) is None:
+        raise ClientError(f"the client's version cannot represent the answer, {output!r:.200}")
+    return data
 
 
 async def _outputs(call: Call, outputs: Json) -> None:
     """Push null, and from then on each of the named outputs, until cancelled."""
     host, ended = call.host, asyncio.get_running_loop().create_future()
-    kinds, codec = _kinds(host, outputs), _codec(host.module)
+    kinds, codec = _kinds(call, outputs), _codec(call)
 
     def push(output: Message) -> None:
         try:
-            if type(output) in kinds and not ended.done():
-                call.push(codec.encode_message(output))
+            if type(output) in kinds and not ended.done() and (data := codec.encode(output)):
+                call.push(data)
         except (ClientError, CodecError) as error:
             ended.set_exception(OutputsMissed(f"an output cannot be sent: {error}"))
 
@@ -55,23 +55,30 @@ async def _outputs(call: Call, outputs: Json) -> None:
         host.bridge.listeners.remove(push)
 
 
-def _decoded(host: Any, data: Json) -> Message:
+def _codec(call: Call) -> ClientCodec:
+    return client_codec(call.host.module, call.spec)
+
+
+def _decoded(call: Call, data: Json) -> Message:
+    host = call.host
     try:
-        request = _codec(host.module).decode_message(host.module.REQUESTS, data)
+        request = _codec(call).decode("REQUESTS", data)
     except CodecError as error:
         raise RequestError(str(error)) from None
+    if request is None:
+        raise RequestError(f"the version that {host.id} runs has no such request")
     limit = host.request_limit
     checked: Message = host.requests.check(host.id, host.role, request, packed=True, limit=limit)
     return checked
 
 
-def _kinds(host: Any, names: Json) -> tuple[type, ...]:
-    known = host.module.OUTPUTS
+def _kinds(call: Call, names: Json) -> tuple[type, ...]:
+    known, own = _codec(call).spoken.OUTPUTS, call.host.module.OUTPUTS
     if not isinstance(names, list) or not all(isinstance(n, str) and n in known for n in names):
         raise RequestError(
             f"{names!r:.200} is not a list of outputs; there are: {', '.join(known)}"
         )
-    return tuple(known[name] for name in names)
+    return tuple(own[name] for name in names if name in own)
 
 
 OPERATIONS: Final[dict[str, Operation]] = {

@@ -18,6 +18,7 @@ from accordant_common.errors import AccordantError
 from accordant_runtime.host.application import HostError, RequestError
 from accordant_runtime.host.config import Address
 from accordant_runtime.host.tls import ADMIN, CLIENT, holder, is_loopback
+from accordant_runtime.versions import upgrade_from
 from accordant_runtime.wire import calls
 from accordant_runtime.wire.calls import AccessDenied, ClientError, Disconnected, Unavailable
 from accordant_runtime.wire.frames import FrameError, FrameReader
@@ -45,12 +46,16 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One operation in progress on the `Host`. `name` is in the caller's certificate, if any."""
+    """One operation in progress on the `Host`. `name` is in the caller's certificate, if any.
+
+    `spec` is the hash of the caller's module, if that is an earlier version of the node's.
+    """
 
     host: Any
     access: str
     name: str | None
     push: Callable[[Any], None]
+    spec: str | None = None
 
 
 class Sessions:
@@ -64,13 +69,16 @@ class Sessions:
     def adopt(self, transport: asyncio.Transport, hello: bytes) -> None:
         """Take over a connection whose first frame was a client's; `FrameError` if malformed."""
         host = self.host
-        version = calls.decode(calls.CLIENT, hello).get("version")
+        said = calls.decode(calls.CLIENT, hello)
+        version, spec = said.get("version"), said.get("spec")
+        if not isinstance(spec, str) or upgrade_from(host.module, spec) is None:
+            spec = None
         if transport.get_extra_info("ssl_object") is not None:
             access, name = holder(transport.get_extra_info("peercert"))
         else:
             local = is_loopback(Address(*(transport.get_extra_info("peername") or ("", 0))[:2]))
             access, name = ADMIN if local else CLIENT, None
-        session = Session(self, transport, access or "", name)
+        session = Session(self, transport, access or "", name, spec)
         transport.set_protocol(session)
         error: ClientError
         if version != calls.VERSION:
@@ -86,7 +94,7 @@ class Sessions:
             error = Unavailable(f"{host.id} has {MOST_SESSIONS} clients already")
         else:
             self.open.add(session)
-            about = {"protocol": host.module.PROTOCOL, "spec": host.module.SPEC_SHA256}
+            about = {"protocol": host.module.PROTOCOL, "spec": spec or host.module.SPEC_SHA256}
             session.send({"node": host.id, "role": host.role, "access": access, **about})
             return
         host.statistics.refuse("client")
@@ -115,10 +123,15 @@ class Session(asyncio.Protocol):
     """One client's connection, after its hello."""
 
     def __init__(
-        self, sessions: Sessions, transport: asyncio.Transport, access: str, name: str | None
+        self,
+        sessions: Sessions,
+        transport: asyncio.Transport,
+        access: str,
+        name: str | None,
+        spec: str | None,
     ) -> None:
         self._sessions = sessions
-        self._access, self._name = access, name
+        self._access, self._name, self._spec = access, name, spec
         self._reader = FrameReader(calls.LIMIT)
         self.transport = transport
         self.tasks: dict[int, asyncio.Task[None]] = {}
@@ -165,7 +178,11 @@ class Session(asyncio.Protocol):
     async def _run(self, id: int, asked: dict[str, Any]) -> None:
         host = self._sessions.host
         call = Call(
-            host, self._access, self._name, lambda item: self.send({"id": id, "item": item})
+            host,
+            self._access,
+            self._name,
+            lambda item: self.send({"id": id, "item": item}),
+            self._spec,
         )
         try:
             run, arguments = self._operation(asked["operation"]).run, asked.get("arguments", {})
