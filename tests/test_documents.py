@@ -51,6 +51,7 @@ CLAIMS = {
         "docs/reports.md": "sh",
         "docs/verify.md": "sh",
     },
+    "tests/embedding/test_documentation.py": {"docs/embedding.md": "python=2 sh=2 toml=1"},
     "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=2"},
     "tests/examples/test_documentation.py": {"docs/examples.md": "console"},
     "tests/kv/test_moving.py": {"docs/kv.md": "python=1"},
