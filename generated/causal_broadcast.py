@@ -520,6 +520,7 @@ GIVEN_UP: Final[frozenset[str]] = frozenset()
 SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Node": frozenset({("Post", "Node"), ("Announce", "Node"), ("Want", "Node")})
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {"Node": "line 43 of the spec ranges over all its nodes"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Node"),
     "Value": ("opaque",),

@@ -879,6 +879,7 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
         {("Here", "Master"), ("Offer", "Replica"), ("Fetch", "Replica"), ("Forward", "Replica")}
     ),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {"Master": "line 60 of the spec declares it `single`"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Master", "Replica"),
     "MasterId": ("node", "Master"),

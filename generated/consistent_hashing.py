@@ -662,6 +662,7 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Directory": frozenset({("Changed", "Router")}),
     "Router": frozenset({("AskChange", "Directory")}),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {"Directory": "line 48 of the spec declares it `single`"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Directory", "Router"),
     "DirectoryId": ("node", "Directory"),

@@ -868,6 +868,9 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Acceptor": frozenset({("Promise", "Coordinator"), ("Accepted", "Learner")}),
     "Learner": frozenset(),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {
+    "Acceptor": "line 80 of the spec tests for a quorum of all its nodes"
+}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Proposer", "Coordinator", "Acceptor", "Learner"),
     "ProposerId": ("node", "Proposer"),

@@ -664,6 +664,7 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Acceptor": frozenset({("Promise", "Proposer"), ("Accepted", "Learner")}),
     "Learner": frozenset({("Chosen", "Proposer")}),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {"Acceptor": "line 23 of the spec counts its nodes"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Proposer", "Acceptor", "Learner"),
     "ProposerId": ("node", "Proposer"),

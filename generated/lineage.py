@@ -808,6 +808,7 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
         {("Idle", "Driver"), ("Shipped", "Worker"), ("Holds", "Driver"), ("Fetched", "Driver")}
     ),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {"Driver": "line 46 of the spec declares it `single`"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Driver", "Worker"),
     "DriverId": ("node", "Driver"),

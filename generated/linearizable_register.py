@@ -818,6 +818,10 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Backup": frozenset({("Got", "Client"), ("Invalidated", "Primary")}),
     "Client": frozenset({("Put", "Primary"), ("Get", "Backup")}),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {
+    "Backup": "line 69 of the spec ranges over all its nodes",
+    "Primary": "line 50 of the spec declares it `single`",
+}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Primary", "Backup", "Client"),
     "PrimaryId": ("node", "Primary"),

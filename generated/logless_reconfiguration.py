@@ -728,6 +728,7 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     )
 }
 SHARED_CONSTANTS: Final[Mapping[str, str]] = {"founders": "founders"}
+FIXED_ROLES: Final[Mapping[str, str]] = {"Node": "line 27 of the spec ranges over all its nodes"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Node"),
     "int": ("integer", 1),

@@ -909,6 +909,7 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
         {("Idle", "Master"), ("Mapped", "Master"), ("Fed", "Master"), ("Reduced", "Master")}
     ),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {"Master": "line 46 of the spec declares it `single`"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Master", "Worker"),
     "MasterId": ("node", "Master"),

@@ -538,6 +538,7 @@ GIVEN_UP: Final[frozenset[str]] = frozenset()
 SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Branch": frozenset({("Paid", "Branch"), ("Credited", "Branch")})
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Branch"),
     "int": ("integer", 0),

@@ -861,6 +861,9 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     ),
     "Learner": frozenset({("Learned", "Proposer")}),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {
+    "Acceptor": "line 65 of the spec tests for a quorum of all its nodes"
+}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Proposer", "Acceptor", "Learner"),
     "ProposerId": ("node", "Proposer"),

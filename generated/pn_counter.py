@@ -385,6 +385,7 @@ GIVEN_UP: Final[frozenset[str]] = frozenset()
 SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Replica": frozenset({("Totals", "Replica")})
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {"Replica": "line 37 of the spec ranges over all its nodes"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Replica"),
     "int": ("integer", 0),

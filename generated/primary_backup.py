@@ -906,6 +906,7 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
         }
     ),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {"ViewService": "line 60 of the spec declares it `single`"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "ViewService", "Server"),
     "ViewServiceId": ("node", "ViewService"),

@@ -474,6 +474,9 @@ GIVEN_UP: Final[frozenset[str]] = frozenset()
 SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Server": frozenset({("RequestVote", "Server"), ("Vote", "Server"), ("Beat", "Server")})
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {
+    "Server": "line 42 of the spec tests for a quorum of all its nodes"
+}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Server"),
     "Term": ("ordered",),

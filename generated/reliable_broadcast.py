@@ -449,6 +449,7 @@ GIVEN_UP: Final[frozenset[str]] = frozenset()
 SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Node": frozenset({("Initial", "Node"), ("Echo", "Node"), ("Ready", "Node")})
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {"Node": "line 27 of the spec bounds its Byzantine nodes"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Node"),
     "Value": ("opaque",),

@@ -720,6 +720,10 @@ LINKS: Final[Mapping[str, tuple[str, bool]]] = {
     "Token": ("at most once", True),
     "Result": ("at most once", True),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {
+    "Detector": "line 35 of the spec declares it `single`",
+    "Worker": "line 43 of the spec ranges over all its nodes",
+}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Detector", "Worker"),
     "DetectorId": ("node", "Detector"),

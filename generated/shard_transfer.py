@@ -618,6 +618,7 @@ GIVEN_UP: Final[frozenset[str]] = frozenset()
 SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Node": frozenset({("Transfer", "Node"), ("Received", "Node")})
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Node"),
     "Key": ("opaque",),

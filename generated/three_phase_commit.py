@@ -981,6 +981,10 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
         }
     ),
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {
+    "Coordinator": "line 54 of the spec declares it `single`",
+    "Participant": "line 73 of the spec tests for a quorum of all its nodes",
+}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Coordinator", "Participant"),
     "CoordinatorId": ("node", "Coordinator"),

@@ -502,6 +502,7 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Client": frozenset({("Claim", "Server")}),
 }
 CLOCK_DRIFT: Final[tuple[int, int]] = (1, 100)
+FIXED_ROLES: Final[Mapping[str, str]] = {"Server": "line 36 of the spec declares it `single`"}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Server", "Client"),
     "ServerId": ("node", "Server"),

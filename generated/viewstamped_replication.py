@@ -849,6 +849,9 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
         }
     )
 }
+FIXED_ROLES: Final[Mapping[str, str]] = {
+    "Replica": "line 105 of the spec tests for a quorum of all its nodes"
+}
 TYPES: Final[Mapping[str, tuple[object, ...]]] = {
     "NodeId": ("node", "Replica"),
     "int": ("integer", 0),

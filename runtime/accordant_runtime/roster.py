@@ -6,7 +6,7 @@ from typing import Any
 
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.contract import Module, NodeId, optional_table
 
 
 class ClusterError(AccordantError):
@@ -34,3 +34,16 @@ def parameters(module: Module, cluster: Any) -> dict[str, int]:
         for name, field in module.CLUSTER_FIELDS.items()
         if name not in module.ROLES
     }
+
+
+def fixed_roles(module: Module) -> dict[str, str]:
+    """Return the roles whose nodes can neither join nor leave, each with the reason."""
+    table = optional_table(module, "FIXED_ROLES")
+    if table is None:
+        return dict.fromkeys(module.ROLES, "the module predates membership changes; rebuild it")
+    return dict(table)
+
+
+def open_roles(module: Module) -> frozenset[str]:
+    """Return the roles whose nodes may join and leave a running cluster."""
+    return frozenset(module.ROLES.keys() - fixed_roles(module).keys())

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from accordant.check import checked
+from accordant.emit.open_roles import fixed_roles
 from accordant.emit.scopes import Names
 from accordant.emit.text import WIDTH, literal
 from accordant.emit.wrap import wrap
@@ -74,4 +75,6 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
     if protocol.constants:
         pairs = (f"{literal(c.name)}: {literal(names.shared(c))}" for c in protocol.constants)
         lines += table("SHARED_CONSTANTS", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")
+    fixed = (f"{literal(r)}: {literal(why)}" for r, why in fixed_roles(protocol, names).items())
+    lines += table("FIXED_ROLES", "Mapping[str, str]", f"{{{', '.join(fixed)}}}")
     return lines
