@@ -58,10 +58,8 @@ class Boundary:
         return answer if convert is None else convert(answer)
 
 
-@lru_cache(maxsize=16)
-def boundary_of(module: Any, pack: Convert = pack) -> Boundary:
-    """Return the `Boundary` of a module, made once."""
-    return Boundary(module, pack)
+boundary_of: Final[Callable[..., Boundary]] = lru_cache(maxsize=16)(Boundary)
+"""Returns the `Boundary` of a module, made once."""
 
 
 def pack_unhashable(value: Any) -> Any:

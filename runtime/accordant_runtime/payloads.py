@@ -123,6 +123,9 @@ _described: Final[dict[type, tuple[str, dict[str, Any]]]] = {}
 _classes: Final[dict[str, list[type]]] = {}
 """The known classes by encoded name, the latest first."""
 
+_searched: Final[dict[str, list[type]]] = {}
+"""What `_imported` gave during the current `decode`: a search takes long, and names repeat."""
+
 
 def register(class_: _C, name: str | None = None) -> _C:
     """Make a class known for decoding, and return it; usable as a decorator.
@@ -190,7 +193,9 @@ def _find(name: str, fits: Callable[[Any, Mapping[str, Any]], bool]) -> Any:
     for class_ in _classes.get(name, ()):
         if fits(class_, _described[class_][1]):
             return class_
-    found = [c for c in _imported(name) if (fields := _fields(c)) is not None and fits(c, fields)]
+    if (imported := _searched.get(name)) is None:
+        imported = _searched[name] = list(_imported(name))
+    found = [c for c in imported if (fields := _fields(c)) is not None and fits(c, fields)]
     if len(found) > 1:  # a script that is also imported, as by `uvicorn.run("web:app")`
         found = [c for c in found if c.__module__ not in ("__main__", "__mp_main__")]
     if len(found) != 1:
@@ -286,6 +291,7 @@ def _plain(value: Any, room: int, keep: bool) -> Any:
 
 def decode(data: bytes) -> Any:
     """Return the value that `encode` gave these bytes for; `PayloadError` if there is none."""
+    _searched.clear()
     try:
         return _read(data)
     except Exception as error:  # a class's own `__hash__` or `__post_init__` may raise anything
@@ -302,7 +308,10 @@ _read: Final[Callable[[Any], Any]] = msgspec.msgpack.Decoder(
 
 def pack(value: Any) -> Any:
     """Return what a protocol holds for a value; `PayloadError` if it cannot be a payload."""
-    if type(value) is Hashable:
+    kind = type(value)
+    if kind is str or (kind is bytes and not value.startswith(PREFIX)):
+        return value
+    if kind is Hashable:
         value = value.value
     if isinstance(value, bytes | bytearray | memoryview) and value[: len(PREFIX)] == PREFIX:
         return PREFIX + _write(bytes(value))

@@ -71,12 +71,9 @@ def test_maps(accordant: Runner) -> None:
         ({"Node": ENCODED | {"mode": "Idle"}}, "the constant `mode`: 'Idle' is none of Slow, Fast"),
         ({"Node": ENCODED | {"friend": "n4"}}, "the constant `friend`: Invalid enum value 'n4'"),
         ({"Node": ENCODED | {"limit": [0, "n1"]}}, "the constant `limit`: number 0 with the owner"),
-        (
-            {"Node": ENCODED | {"label": ("a", None)}},
-            "`label`: a NoneType is not a valid opaque value",
-        ),
+        ({"Node": ENCODED | {"label": ("a", print)}}, "cannot be a payload"),
         ({"Node": ENCODED | {"label": math.nan}}, "node n1, constants: nan has no encoding"),
-        ({"Node": ENCODED | {"label": [object()]}}, "has no encoding"),
+        ({"Node": ENCODED | {"label": [object()]}}, "cannot be a payload"),
     ],
 )
 def test_what_is_no_constant(

@@ -181,7 +181,7 @@ def test_what_is_no_request(accordant: Runner) -> None:
         module: Any = cluster.module
         wrong = [
             ("n1", module.Put("k", None), "a NoneType is not a valid opaque value"),
-            ("n1", module.Put("k", ["tea"]), "would change when encoded"),
+            ("n1", module.Put("k", [print]), "cannot be a payload"),
             ("n1", module.Move("k", "n9"), "Invalid enum value 'n9'"),
             ("n1", module.Transfer("k", "tea", 1), "is not a request of"),
         ]

@@ -95,6 +95,18 @@ def test_a_client_outlives_a_restart_of_its_node(file):
     asyncio.run(main())
 
 
+def test_a_failed_node_drops_its_clients(file):
+    async def main():
+        async with node(file, "s1", serve_clients=True) as server, client(file) as shop:
+            outputs = shop.outputs()
+            assert await shop.request(Place(1))
+            server.host.fail(KeyError("a bug"))
+            with pytest.raises(OutputsMissed, match="lost the connection"):
+                await anext(outputs)
+
+    asyncio.run(main())
+
+
 def test_the_blocking_client_is_shared_by_threads(file):
     def use():
         path = file.parent / "certs" / "alice.pem"

@@ -5,8 +5,9 @@ As between peers, the newer side speaks the older version if its module was buil
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import lru_cache
-from typing import Any, Literal
+from typing import Any, Final, Literal
 
 from accordant_runtime.codec import Codec, Json
 from accordant_runtime.contract import Message, Module
@@ -32,7 +33,5 @@ class ClientCodec:
         return message if self._upgrade is None else self._upgrade.up(message)
 
 
-@lru_cache(maxsize=16)
-def client_codec(module: Any, spec: str | None = None) -> ClientCodec:
-    """Return the codec for a module and the hash of the version to speak, by default its own."""
-    return ClientCodec(module, spec)
+client_codec: Final[Callable[[Module, str | None], ClientCodec]] = lru_cache(16)(ClientCodec)
+"""Returns the codec for a module and a version to speak, made once."""

@@ -510,6 +510,7 @@ class Host:
             self._halt()
             if self._peers is not None:
                 self._peers.abort()
+            self._sessions.abort()
             if not self._ended.done():
                 self._ended.set_result(None)
 

@@ -114,9 +114,13 @@ class Sessions:
             session.transport.close()
         if sessions:
             await asyncio.wait([session.closed for session in sessions], timeout=0.5)
+        self.abort()
+        await asyncio.sleep(0)
+
+    def abort(self) -> None:
+        """Close all connections at once."""
         for session in list(self.open):
             session.transport.abort()
-        await asyncio.sleep(0)
 
 
 class Session(asyncio.Protocol):
