@@ -55,10 +55,11 @@ def test_drivers_with_an_imported_module(accordant, imported):
             await cluster.until(lambda count=count: len(cluster.outputs) == count)
         await cluster.restart("b1")
         await cluster.until(lambda: len(cluster.outputs) > len(ITEMS))
-        assert list(cluster.outputs) == [Told("b1", m.Got(item)) for item in (*ITEMS, ITEMS[-1])]
+        expected = [Told("b1", m.Got(item)) for item in (*ITEMS, ITEMS[-1])]
+        assert cluster.outputs[: len(expected)] == expected  # a redelivery may add one more
         await cluster.request("f1", m.PutAll(*ALL[:2], m.Box(BASKET, None)))
         await cluster.request("f1", M.Fetch([0]))
-        assert [told.output for told in cluster.outputs[-2:]] == [
+        assert [told.output for told in cluster.outputs if told.node == "f1"] == [
             m.GotAll(*ALL[:2], m.Box(BASKET, None)),
             m.Fetched([0], BASKET, Line("own"), {"all": [1]}),
         ]

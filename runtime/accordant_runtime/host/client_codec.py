@@ -33,5 +33,5 @@ class ClientCodec:
         return message if self._upgrade is None else self._upgrade.up(message)
 
 
-client_codec: Final[Callable[[Module, str | None], ClientCodec]] = lru_cache(16)(ClientCodec)
+client_codec: Final[Callable[..., ClientCodec]] = lru_cache(16)(ClientCodec)
 """Returns the codec for a module and a version to speak, made once."""
