@@ -83,7 +83,10 @@ def call(
             return place.infer(tree.SetExpression((), node.span), hint)
         case "set", (argument,):
             return _as_set(place, argument, node.span)
-        case "list", (argument,) if isinstance(place.glance(argument), checked.Interval):
+        case "list", (argument,) if (
+            isinstance(found := place.glance(argument), checked.Interval)
+            and found.type.element == INT
+        ):
             numbers = place.infer(argument)
             each = place.scope.anonymous("number", INT, node.span)
             source, number = checked.Range(each, None, numbers), checked.Local(each, node.span)

@@ -15,6 +15,7 @@ from accordant.check.types import (
     EnumType,
     ListType,
     MapType,
+    OrderedType,
     RoleType,
     SetType,
     TupleType,
@@ -96,6 +97,9 @@ def list_of(
         return place.error(Code.UNSUPPORTED_TYPE, "a list is built with one `for`", span, help_)
     if broken(each.binding.type):
         return failure(span)
+    if isinstance(domain, checked.Interval) and isinstance(each.binding.type, OrderedType):
+        message, help_ = "a list is not built from a range of counters", "build a map or a set"
+        return place.error(Code.UNSUPPORTED_TYPE, message, generator.binders[0].span, help_)
     if domain is None or not (
         isinstance(domain.type, ListType) or isinstance(domain, checked.Interval)
     ):

@@ -137,7 +137,13 @@ def as_prefix(comparison: checked.Compare) -> checked.Expression:
 
 
 def interval(place: Surroundings, node: tree.CallExpression) -> checked.Expression:
-    """Return `range(b)` or `range(a, b)`."""
+    """Return `range(b)` or `range(a, b)`, of integers or of the values of a counter."""
+    for argument in node.arguments:
+        type_ = place.glance(argument).type
+        if isinstance(type_, OrderedType) and type_.counts:
+            *start, stop = (place.check(bound, type_) for bound in node.arguments)
+            first = start[0] if start else checked.Zero(type_, node.span)
+            return checked.Interval(first, stop, node.span, SetType(type_))
     *start, stop = (place.check(argument, INT) for argument in node.arguments)
     return checked.Interval(start[0] if start else checked.IntValue(0, node.span), stop, node.span)
 

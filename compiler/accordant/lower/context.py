@@ -113,6 +113,10 @@ class Context(ABC):
     def snapshot(self) -> Context:
         """Return a context that keeps the present values."""
 
+    @abstractmethod
+    def precedes(self, left: SymbolicValue, right: SymbolicValue) -> Term:
+        """Return `left < right`."""
+
     def formula(self, expression: checked.Expression) -> Term:
         """Lower an expression of type `bool`."""
         start = len(self.needs)

@@ -80,6 +80,17 @@ def lower_data(scope: Context, node: Data) -> SymbolicValue:
             start = ZERO if node.start is None else _bound(scope, whole, node.start)
             stop = length(whole) if node.stop is None else _bound(scope, whole, node.stop)
             return scope.shared(Scalar(sliced(whole, start, stop)), "slice")
+        case checked.Interval(type=types.SetType(element=types.OrderedType() as counter)):
+            start, stop = scope.value(node.start), scope.value(node.stop)
+            return SetValue(
+                scope.shapes.of(counter),
+                lambda row: conjunction(
+                    (
+                        negation(scope.precedes(Scalar(row[0]), start)),
+                        scope.precedes(Scalar(row[0]), stop),
+                    )
+                ),
+            )
         case checked.Interval():
             low, high = scope.term(node.start), scope.term(node.stop)
             return SetValue(scope.shapes.of(types.INT), lambda row: between(low, row[0], high))

@@ -332,7 +332,7 @@ class Scope(Context):
         return exists(variables, conjunction((valid, inner)))
 
     def _size(self, container: checked.Expression) -> Term:
-        if isinstance(container, checked.Interval):
+        if isinstance(container, checked.Interval) and container.type.element == types.INT:
             low, high = self.term(container.start), self.term(container.stop)
             return ite(at_most(low, high), arithmetic("-", high, low), ZERO)
         row = self.names.for_shape(self.shapes.of(types.element_type(container.type)))

@@ -340,7 +340,8 @@ class HandlerScope(StepScope):
             loop = loop.repeated(index, conjunction((in_range(domain.list, index), there)))
             loop = loop.entered((index,), ordered=True)
         else:
-            loop = loop.entered(variables, isinstance(statement.domain, checked.Interval))
+            counts = isinstance(statement.domain, checked.Interval) and variables[0].sort == INT
+            loop = loop.entered(variables, counts)
         self._round_body(statement.body, loop, TRUE, path, effects)
 
     def _round_body(

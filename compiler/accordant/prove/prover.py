@@ -72,6 +72,7 @@ from accordant.model.term import (
 from accordant.prove.blocking import FrugalChase
 from accordant.prove.collection_encoding import Collections
 from accordant.prove.collection_laws import Strength
+from accordant.prove.first_order import first_order_part, is_first_order
 from accordant.prove.fragment import adds_no_cycle, alternations, functions
 from accordant.prove.instantiation import HORIZON, WORK, Chase
 from accordant.prove.integer_order import IntegerOrder
@@ -211,6 +212,18 @@ class Prover:
     def _order(self) -> IntegerOrder:
         return IntegerOrder(self._theory.symbols, self._theory.total, self._theory.members)
 
+    @cached_property
+    def _without_maps(self) -> Prover | None:
+        """A prover for what does not depend on maps, if maps are all that is not first-order."""
+        theory, maps = self._theory, self._collections and not self._collections.has_lists
+        if not maps or any(INT in (*s.arguments, s.result) for s in theory.symbols):
+            return None
+        axioms, properties = (
+            tuple(h for h in some if is_first_order(h.formula))
+            for some in (theory.axioms, theory.properties)
+        )
+        return Prover(replace(theory, axioms=axioms, properties=properties, sorts=()), self._seed)
+
     def prove(
         self, task: Task, effort: Effort, near: Iterable[frozenset[str]], deadline: float
     ) -> Finding:
@@ -219,6 +232,10 @@ class Prover:
         `near` are cores of earlier proofs of the same formulas, possibly with other hypotheses.
         """
         start = time.monotonic()
+        if (simpler := self._without_maps) is not None:
+            found = simpler.prove(first_order_part(task), effort, near := tuple(near), deadline)
+            if found.status == "unsat":
+                return found
         status: Literal["sat", "unknown"] = "unknown"
         reason, total = "the solver gave up", False  # total: all functions are so in that state
         if len(self._own) > _OWN:
