@@ -65,7 +65,7 @@ def beginning(
             f"other nodes may have acted on its failure. {_ANEW}"
         )
     if role in module.NEVER_CRASHES:
-        lost = _volatile(module, cluster, id, role, constants)
+        lost = volatile_variables(module, cluster, id, role, constants)
         if lost:
             raise StorageError(
                 f"{id} has run before, and its module does not persist {', '.join(lost)}, but the "
@@ -81,7 +81,7 @@ def paused_state(
     module: Module, cluster: Any, code: Role, constants: Mapping[str, object]
 ) -> tuple[object, ...]:
     """Return those variables of a node that are not durable, to be noted when it is stopped."""
-    names = _volatile(module, cluster, code.id, code.ROLE, constants)
+    names = volatile_variables(module, cluster, code.id, code.ROLE, constants)
     return tuple([(name, _fixed(getattr(code, code.VARIABLES[name]))) for name in names])
 
 
@@ -108,7 +108,7 @@ def _changeable(fixed: tuple[str, Any]) -> Any:
     return set(content) if kind == _SET else content
 
 
-def _volatile(
+def volatile_variables(
     module: Module, cluster: Any, id: NodeId, role: str, constants: Mapping[str, object]
 ) -> list[str]:
     """Return the variables that a module does not store, by asking its code."""

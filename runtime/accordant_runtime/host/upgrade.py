@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from accordant_runtime.contract import Module, NodeId, Role, Write, legacy_hash, pausing
 from accordant_runtime.host import zero
@@ -42,6 +42,13 @@ TYPES_ONLY: Final = "types only"
 
 class UpgradeRefused(StorageError):
     """Data cannot be converted, and is unchanged; the message says why."""
+
+
+class Preview(NamedTuple):
+    """A stopped node as a module would start it, and its `Cluster`."""
+
+    code: Role
+    cluster: Any
 
 
 def pending(module: Module, data: Path) -> Upgrade | None:
@@ -96,7 +103,7 @@ def migrate(
     return True
 
 
-def preview(module: Module, id: NodeId, config: ClusterConfig, data: Path) -> Role:
+def preview(module: Module, id: NodeId, config: ClusterConfig, data: Path) -> Preview:
     """Return a stopped node as `module` would start it, without changing its data."""
     stored = _stored(module, data)
     upgrade = _upgrade(module, data, stored)
@@ -190,9 +197,9 @@ class _Side:
         self.cluster = zero.arrange(module, config.cluster(module), json.loads(owners or "{}"))
         self.constants = config.constants(module, id)
 
-    def code(self, rows: list[Write]) -> Role:
-        code: Role = self.module.ROLES[self.role](self.id, self.cluster, rows, **self.constants)
-        return code
+    def code(self, rows: list[Write]) -> Preview:
+        code = self.module.ROLES[self.role](self.id, self.cluster, rows, **self.constants)
+        return Preview(code, self.cluster)
 
     def check_restart(self, notes: Mapping[Any, Any]) -> None:
         """Raise `StorageError` if the node could not start again in this version."""
@@ -243,7 +250,7 @@ class _Conversion:
                 f"cannot convert {self._data}: {error}. The data is unchanged"
             ) from None
 
-    def convert(self) -> tuple[Role, list[Write], dict[Any, Any]]:
+    def convert(self) -> tuple[Preview, list[Write], dict[Any, Any]]:
         """Return the node in the target version, its rows and its notes."""
         upgrade, store, source = self._upgrade, self.store, self._source
         with self._refusing():

@@ -1,0 +1,78 @@
+"""The check that stands in for the proof of an upgrade: the spec's properties on stored state."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from accordant_runtime.checking.abstraction import CheckingError, Foreign
+from accordant_runtime.checking.stored import evaluate_stored
+from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.host.config import ClusterConfig
+from accordant_runtime.host.restarts import volatile_variables
+from accordant_runtime.host.upgrade import TYPES_ONLY, Preview, UpgradeRefused
+
+from accordant.deadline import OutOfTime, limited
+from accordant.frontend import compile_spec_of
+
+SECONDS: Final = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class StoredStateCheck:
+    """Checks stored state against the spec of `module`, whose file is at `path`.
+
+    `spec` is where that spec is, if not where the module says. Without a spec only types are
+    checked. `accepted` are the properties that may be violated.
+    """
+
+    module: Module
+    path: Path
+    spec: Path | None = None
+    accepted: Collection[str] = ()
+
+    def __call__(self, config: ClusterConfig, nodes: Mapping[NodeId, Preview]) -> str:
+        """Return what was checked, in words; `UpgradeRefused` if a property is violated."""
+        module = self.module
+        if self.spec is None and not (self.path.parent / module.SPEC).exists():
+            return f"{TYPES_ONLY}, because the spec was not found; name it with --spec"
+        model = compile_spec_of(module, self.path, self.spec, "name its spec with --spec").model
+        cluster = next(iter(nodes.values())).cluster
+        fresh = {
+            id: module.ROLES[node.role](id, cluster, (), **config.constants(module, id))
+            for id, node in config.nodes.items()
+        }
+        volatile = {
+            code.ROLE: volatile_variables(module, cluster, id, code.ROLE, config.constants(module, id))
+            for id, code in fresh.items()
+        }
+        code = fresh | {id: preview.code for id, preview in nodes.items()}
+        results: dict[str, bool] = {}
+
+        def evaluate() -> None:
+            for only in (None,) if nodes.keys() == code.keys() else nodes:
+                for name, holds in evaluate_stored(model, module, cluster, code, only, volatile):
+                    results[name] = holds and results.get(name, True)
+
+        incomplete = ""
+        try:
+            limited(SECONDS, evaluate)
+        except OutOfTime:
+            incomplete = f"; stopped after {SECONDS:g} s"
+        except (CheckingError, Foreign) as error:
+            incomplete = f"; stopped early: {error}"
+        violated = [name for name, holds in results.items() if not holds]
+        if refused := [name for name in violated if name not in self.accepted]:
+            options = " ".join(f"--accept-violation {name}" for name in refused)
+            raise UpgradeRefused(
+                f"the stored state of {', '.join(nodes)} violates {', '.join(refused)}, so the new "
+                "version's proof would not apply to it. The data is unchanged. Repair the state "
+                f"in `on upgrade`, or deploy anyway with {options}"
+            )
+        accepted = f"; accepted as violated: {', '.join(violated)}" if violated else ""
+        return (
+            f"types, and {len(results)} of {len(model.properties)} properties on the durable state "
+            f"of {', '.join(nodes)}{accepted}{incomplete}"
+        )
