@@ -45,7 +45,9 @@ class StoredStateCheck:
             for id, node in config.nodes.items()
         }
         volatile = {
-            code.ROLE: volatile_variables(module, cluster, id, code.ROLE, config.constants(module, id))
+            code.ROLE: volatile_variables(
+                module, cluster, id, code.ROLE, config.constants(module, id)
+            )
             for id, code in fresh.items()
         }
         code = fresh | {id: preview.code for id, preview in nodes.items()}

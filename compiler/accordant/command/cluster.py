@@ -30,6 +30,7 @@ from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock, S
 
 from accordant.api.calls import sizes_of
 from accordant.api.members import constants_of
+from accordant.command import upgrade
 from accordant.command.arguments import check_text
 from accordant.command.cluster_options import DIRECTORY
 from accordant.command.console import color
@@ -49,6 +50,9 @@ def run(options: argparse.Namespace) -> int:
     try:
         if options.what == "restore":
             return _restore(options.data, options.backup)
+        if options.what in ("upgrade", "rollback"):
+            print(*upgrade.run(options, _given(getattr(options, "answer", None) or ())), sep="\n")
+            return 0
         if options.what == "replace":
             return _replace(options.data, options.module, options.nodes)
         if options.what == "backup" and _back_up_what_is_down(options.data, options.backup):
@@ -178,13 +182,17 @@ def number_or_sizes(text: str) -> int | Mapping[str, int]:
 
 def _answers(module: Module, given: Sequence[str]) -> dict[str, object]:
     """Return what `--answer` says, as values of the module; `UsageError`, `CodecError`."""
+    return dict(Codec(module).decode_answers(_given(given)))
+
+
+def _given(given: Sequence[str]) -> dict[str, Any]:
     answers = {}
     for each in given:
         name, equals, text = each.partition("=")
         if not equals:
             raise UsageError(f"--answer: `{each}` is not of the form NAME=VALUE")
         answers[name] = _value(text)
-    return dict(Codec(module).decode_answers(answers))
+    return answers
 
 
 def _check_answered(module: Module, answers: Mapping[str, object]) -> None:
@@ -247,7 +255,9 @@ async def _up(options: argparse.Namespace) -> int:
                         f"every step is recorded in {traces}, which grows without limit; see "
                         "--no-trace"
                     )
-                control = ControlServer(cluster)
+                control = ControlServer(
+                    cluster, dict.fromkeys(("upgrade", "rollback"), upgrade.serve)
+                )
                 await control.open()
                 try:
                     await _serve(cluster, control, end, live=live)

@@ -121,6 +121,7 @@ def add_cluster(
     replace.add_argument("module", type=library.module, metavar="MODULE")
     replace.add_argument("nodes", nargs="+", metavar="NODE")
     _data(replace)
+    _upgrades(kinds)
     request = kinds.add_parser(
         "request",
         help="submit a request to a node",
@@ -136,6 +137,60 @@ def add_cluster(
     request.add_argument("request", metavar="REQUEST")
     request.add_argument("values", nargs="*", metavar="VALUE")
     parser.set_defaults(run=run)
+
+
+def _upgrades(kinds: argparse._SubParsersAction[Parser]) -> None:
+    upgrade = kinds.add_parser(
+        "upgrade",
+        help="move a cluster to a new version of its spec",
+        description=(
+            "Move a running or stopped cluster to a module that was built with --from: one node at "
+            "a time if that is proved, otherwise by a full stop. Repeat the command to resume."
+        ),
+    )
+    upgrade.add_argument("module", type=library.module, metavar="NEW")
+    _data(upgrade)
+    constants_option(upgrade, "the present values, and the defaults of new ones")
+    upgrade.add_argument("--parameters", metavar="NAME=N,…", help="the values of new parameters")
+    upgrade.add_argument(
+        "--answer", action="append", metavar="NAME=VALUE", help="a fixed answer to a new `ask`"
+    )
+    override_options(upgrade)
+    rollback = kinds.add_parser(
+        "rollback",
+        help="move a cluster back to the previous version of its spec",
+        description="Undo a complete or partial upgrade, one node at a time, if that is proved.",
+    )
+    rollback.add_argument("module", type=library.module, metavar="OLD")
+    _data(rollback)
+    rollback.add_argument(
+        "--from",
+        dest="newer",
+        type=library.module,
+        metavar="NEW",
+        help="the newer module; needed only if the cluster is down",
+    )
+    rollback.flag("--unproved-upgrade", "roll back without a proof, by a full stop; this is logged")
+
+
+def override_options(parser: Parser) -> None:
+    """Add the options that deploy an upgrade without a proof."""
+    parser.flag(
+        "--unproved-upgrade",
+        "convert data without a proof, after checking the stored state; this is logged",
+    )
+    parser.add_argument(
+        "--accept-violation",
+        action="append",
+        metavar="PROPERTY",
+        help="with --unproved-upgrade: continue although the stored state violates this property",
+    )
+    parser.add_argument(
+        "--spec",
+        type=library.spec,
+        metavar="SPEC",
+        help="the spec for that check (default: the path recorded in the module)",
+    )
 
 
 def _data(parser: Parser) -> None:

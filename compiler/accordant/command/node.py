@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import argparse
 import sys
+from contextlib import suppress
 from dataclasses import replace
 
-from accordant_runtime.host.config import ConfigError, read_config
+from accordant_runtime.contract import Module
+from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
 from accordant_runtime.host.creation import create_data
 from accordant_runtime.host.host import Options
+from accordant_runtime.host.logs import node_logger
 from accordant_runtime.host.process import run_node
+from accordant_runtime.host.upgrade import migrate, pending, preview, roll_back
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.storage.directory import StorageError
+from accordant_runtime.storage.store import MissingData
 
 from accordant.errors import UsageError
 
@@ -28,6 +33,11 @@ def run(options: argparse.Namespace) -> int:
             create_data(module, options.id, config, options.data)
             sys.stdout.write(f"created the data of {options.id}; now start it without --init\n")
             return 0
+        if options.rollback:
+            return _roll_back(module, config, options)
+        if options.unproved_upgrade:
+            with suppress(MissingData):  # a new node, or one whose start will explain that
+                _override(module, config, options)
         settings = Options(insecure_listen=options.insecure_listen, trace=options.trace)
         settings = replace(settings, serve_clients=options.serve_clients)
         if options.outbox_limit is not None:
@@ -43,3 +53,27 @@ def run(options: argparse.Namespace) -> int:
         )
     except (LoadError, ConfigError, StorageError) as error:
         raise UsageError(str(error)) from None
+
+
+def _roll_back(module: Module, config: ClusterConfig, options: argparse.Namespace) -> int:
+    logger, unproved = node_logger(options.id, options.log_level), options.unproved_upgrade
+    upgrade = roll_back(module, options.id, config, options.data, logger=logger, override=unproved)
+    sys.stdout.write(
+        f"the data of {options.id} is of the version {upgrade.sha256[:12]}; now start the node "
+        "with that version's module\n"
+    )
+    return 0
+
+
+def _override(module: Module, config: ClusterConfig, options: argparse.Namespace) -> None:
+    """Check and migrate the node's data, if it needs an upgrade that has no proof."""
+    id, data = options.id, options.data
+    upgrade = pending(module, data)
+    if upgrade is not None and upgrade.proved is None:
+        from accordant.api.stored_state import StoredStateCheck
+
+        accepted = options.accept_violation or ()
+        check = StoredStateCheck(module, options.module, options.spec, accepted)
+        checked = check(config, {id: preview(module, id, config, data)})
+        logger = node_logger(id)  # an override is logged at every level
+        migrate(module, id, config, data, logger=logger, override=checked)

@@ -14,7 +14,12 @@ from pathlib import Path
 
 from accordant import library
 from accordant.command.arguments import Parser, Version, amount, positive, report_option
-from accordant.command.cluster_options import add_cluster, add_torture, constants_option
+from accordant.command.cluster_options import (
+    add_cluster,
+    add_torture,
+    constants_option,
+    override_options,
+)
 from accordant.command.infer_options import add_infer, add_inference
 from accordant.command.publish import add_publishing
 from accordant.command.workers import workers_option
@@ -322,6 +327,8 @@ def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "--outbox-limit", "MiB of unacknowledged fifo and reliable messages per peer (default 256)"
     )
     parser.flag("--init", "initialize the data directory of a new node, and exit")
+    parser.flag("--rollback", "convert the data back to the previous version of the spec, and exit")
+    override_options(parser)
     parser.set_defaults(run=lazily("node"))
 
 

@@ -63,7 +63,8 @@ def evaluate_stored(
     node = () if only is None else (Var("stored node", Sort(code[only].ROLE)),)
     formulas = {
         claim.name: conjunction(
-            _restricted(variables, body, stored, node) for variables, body in _clauses(claim.formula)
+            _restricted(variables, body, stored, node)
+            for variables, body in _clauses(claim.formula)
         )
         for claim in model.properties
     }

@@ -51,6 +51,7 @@ from accordant_runtime.load import LoadError, load
 from accordant_runtime.payloads import unpack
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import SqliteStore
+from accordant_runtime.versions import upgrade_from
 
 REFUSED: Final = 2
 _DIE_WITH_PARENT: Final = 1  # PR_SET_PDEATHSIG
@@ -145,6 +146,11 @@ class Child:
         self._launch = launch
         self._disk = FragileDisk(store)
         self._module = module = load(launch.module)
+        if upgrade_from(module, launch.version):
+            raise ConfigError(
+                f"{launch.module} has been rebuilt as a new version; deploy it with "
+                "`accordant cluster upgrade`"
+            )
         self._codec = Codec(module)
         self._answers = self._codec.decode_answers(launch.answers)
         self._application: Controlled

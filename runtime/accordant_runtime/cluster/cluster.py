@@ -34,6 +34,8 @@ from accordant_runtime.cluster.launch import Launch
 from accordant_runtime.cluster.plan import Layout, configure, hold, member, write_view
 from accordant_runtime.cluster.process import NodeProcess, State
 from accordant_runtime.cluster.proxy import Link
+from accordant_runtime.cluster.upgrade import Turn, Versions
+from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
@@ -152,12 +154,14 @@ class Cluster:
         self._forked_apart = apart
         self._births: list[Births] = []
         self._arrived = asyncio.Event()
+        self.reconfiguring = asyncio.Lock()
         self._may_start = asyncio.Event()
         self._may_start.set()
         self._told: list[Told] = []
         self._listeners: list[Callable[[NodeId, Message], None]] = []  # to outputs
         self._links: dict[frozenset[NodeId], Link] = {}
         self._processes: dict[NodeId, NodeProcess] = {}
+        self.versions = Versions(self, has_application=app is not None)
         self.happenings: list[Happening] = []
         self.deaths: list[str] = []
         """Accounts of nodes that died by themselves, though nobody had asked for it."""
@@ -244,6 +248,7 @@ class Cluster:
                 self._store,
                 self._tell,
                 answers,
+                version=module.SPEC_SHA256,
             )
             self._processes[id] = NodeProcess(
                 launch,
@@ -357,6 +362,27 @@ class Cluster:
         for node in order:
             await self.restart(node)
         await asyncio.gather(*(self.restart(id) for id in self.members if id not in order))
+
+    async def upgrade(
+        self, module: ModuleLike, options: UpgradeOptions | None = None, turn: Turn | None = None
+    ) -> list[str]:
+        """Move all nodes to a module that was built `--from` theirs, and return a report.
+
+        One node at a time if that is proved, else by a full stop. Raises `ClusterFailure`.
+        """
+        async with self.reconfiguring:
+            return await self.versions.upgrade(module, options or UpgradeOptions(), turn)
+
+    async def roll_back(self, module: ModuleLike, *, unproved: bool = False) -> list[str]:
+        """Move all nodes back to an earlier module; otherwise as `upgrade`."""
+        async with self.reconfiguring:
+            return await self.versions.roll_back(module, unproved)
+
+    def adopt(self, module: Module, path: Path, config: ClusterConfig) -> None:
+        """Make another version the cluster's own; for `Versions`."""
+        self._module, self._given, self._path, self.config = module, path, path, config
+        self._codec = Codec(module)
+        self._requests = Requests(module, {id: node.role for id, node in config.nodes.items()})
 
     async def pause(self, node: NodeId) -> None:
         """Stop a node where it stands, by SIGSTOP."""
@@ -574,7 +600,9 @@ class Cluster:
         return self._told
 
     def _output(self, node: NodeId, data: Any) -> None:
-        output = self._codec.decode_message(self.module.OUTPUTS, data)
+        output = self.versions.decode_output(node, data)
+        if output is None:
+            return
         output = boundary_of(self.module).unpack(output)
         for listener in self._listeners:
             listener(node, output)
@@ -587,8 +615,9 @@ class Cluster:
     async def request(self, node: NodeId, request: Message) -> bool:
         """Give a node a request; see `Driver`."""
         process = self.process(node)
-        request = self._requests.check(process.id, self.role(node), request)
-        data = self._codec.encode_message(request)
+        await self.versions.requests_allowed.wait()
+        request = self._requests.check(process.id, self.role(node), self.versions.current(request))
+        data = self.versions.encode_request(process.id, request)
         taken: bool = await process.order("request", data)
         return taken
 

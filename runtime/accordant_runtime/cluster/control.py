@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import asdict
 from pathlib import Path
@@ -51,9 +51,17 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 class ControlServer:
-    """Takes commands for a cluster while it is open; `down` is set when one asks for that."""
+    """Takes commands for a cluster while it is open; `down` is set when one asks for that.
 
-    def __init__(self, cluster: Cluster) -> None:
+    `commands` has further commands by name.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        commands: Mapping[str, Callable[[Cluster, Command], Awaitable[Any]]] | None = None,
+    ) -> None:
+        self._commands = commands or {}
         self._cluster = cluster
         self.down = asyncio.Event()
         self._server: asyncio.Server | None = None
@@ -144,6 +152,8 @@ class ControlServer:
                 act = cluster.shut_down if command.do == "stop" else getattr(cluster, command.do)
                 for node in [cluster.node(name) for name in command.nodes]:
                     await act(node)
+            case name if name in self._commands:
+                return await self._commands[name](cluster, command)
             case _:
                 raise ClusterFailure(f"a cluster cannot `{command.do}`")
         return None
@@ -156,7 +166,7 @@ def order(directory: Path, command: Command) -> Any:
     """
     try:
         with socket.socket(socket.AF_UNIX) as sock, _short(directory / SOCKET) as path:
-            sock.settimeout(None if command.do == "backup" else _SECONDS)
+            sock.settimeout(None if command.do in ("backup", "upgrade", "rollback") else _SECONDS)
             sock.connect(path)
             sock.sendall(msgspec.json.encode(command) + b"\n")
             with sock.makefile("rb") as file:

@@ -20,6 +20,7 @@ class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
 
     `store` names a factory of another store, as `package.module:factory`, to break what the real
     one promises. With `tell` outputs are reported. `answers` are by the name of the question.
+    `version` is the hash that the cluster expects of the module.
     """
 
     module: str
@@ -34,6 +35,7 @@ class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
     tell: bool = True
     answers: dict[str, Any] = {}
     clock: float = 0.0
+    version: str = ""
 
 
 class Birth(msgspec.Struct, frozen=True):

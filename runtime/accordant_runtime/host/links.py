@@ -428,7 +428,8 @@ class Links:
             parts = None if channel.frames is None else next(channel.frames, None)
             if parts is None:
                 channel.frames = None
-                translate = self._translator and partial(self._translator, peer.id, channel.skips)
+                translator = self._translator
+                translate = partial(translator, peer.id, channel.skips) if translator else None
                 run = channel.outgoing.transmit(translate)
                 if run is None:
                     break

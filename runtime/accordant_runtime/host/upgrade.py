@@ -73,6 +73,7 @@ def migrate(
     An upgrade that is not proved needs `override`, which says how the state was checked, and is
     logged and recorded. Raises `StorageError` and `ConfigError`; the data is then unchanged.
     """
+    _require_node(config, id)
     stored = _stored(module, data)
     upgrade = _upgrade(module, data, stored)
     if upgrade is None:
@@ -80,12 +81,7 @@ def migrate(
     with _Conversion(upgrade, id, config, data, stored, forward=True) as conversion:
         past = history(conversion.store.notes)
         unproved = upgrade.proved is None and conversion.store.incarnation > 0
-        if unproved and override is None:
-            raise UpgradeRefused(
-                f"{data} holds data of the version {upgrade.sha256[:12]}, and the upgrade from it "
-                f"is not proved: {upgrade.reason}. To deploy it anyway, stop all nodes, make a "
-                f"backup, and use {OVERRIDE}"
-            )
+        require_proof(upgrade, override=override is not None or not unproved)
         entry = {"proved": upgrade.proved, "cluster": stored["cluster"]}
         entry |= {"zero": stored.get("zero", "")} | ({"override": override} if unproved else {})
         details = conversion.commit(entry)
@@ -105,6 +101,7 @@ def migrate(
 
 def preview(module: Module, id: NodeId, config: ClusterConfig, data: Path) -> Preview:
     """Return a stopped node as `module` would start it, without changing its data."""
+    _require_node(config, id)
     stored = _stored(module, data)
     upgrade = _upgrade(module, data, stored)
     if upgrade is not None:
@@ -129,6 +126,7 @@ def roll_back(
     That is `to`, by default the one that the data was migrated from; return the upgrade from it.
     A rollback that is not proved needs `override`. Raises as `migrate` does.
     """
+    _require_node(config, id)
     stored = _stored(module, data)
     done = _upgrade(module, data, stored)
     if done is not None:
@@ -155,6 +153,16 @@ def roll_back(
     return upgrade
 
 
+def require_proof(upgrade: Upgrade, *, override: bool) -> None:
+    """Raise `UpgradeRefused` unless an upgrade is proved, or overridden."""
+    if upgrade.proved is None and not override:
+        raise UpgradeRefused(
+            f"the data is of the version {upgrade.sha256[:12]}, and the upgrade from it is not "
+            f"proved: {upgrade.reason}. To deploy it anyway, make a backup, and upgrade all nodes "
+            f"in one full stop with {OVERRIDE}"
+        )
+
+
 def require_rollback(upgrade: Upgrade, *, override: bool) -> None:
     """Raise `UpgradeRefused` unless rolling back is proved, or overridden."""
     if not upgrade.rollback and not override:
@@ -163,6 +171,11 @@ def require_rollback(upgrade: Upgrade, *, override: bool) -> None:
             "verify --from` says why. Restore a backup, or upgrade to a corrected version. To roll "
             f"back anyway, stop all nodes and use {OVERRIDE}"
         )
+
+
+def _require_node(config: ClusterConfig, id: NodeId) -> None:
+    if id not in config.nodes:
+        raise ConfigError(f"no node is called `{id}`; there are: {', '.join(config.nodes)}")
 
 
 def _stored(module: Module, data: Path) -> Mapping[str, str]:
@@ -248,7 +261,7 @@ class _Conversion:
         except (MigrationError, ConfigError) as error:
             raise UpgradeRefused(
                 f"cannot convert {self._data}: {error}. The data is unchanged"
-            ) from None
+            ) from error
 
     def convert(self) -> tuple[Preview, list[Write], dict[Any, Any]]:
         """Return the node in the target version, its rows and its notes."""

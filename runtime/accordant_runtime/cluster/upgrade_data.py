@@ -1,0 +1,239 @@
+"""The files of a local cluster across versions: its nodes' data, and its cluster files."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, TypeAlias
+
+from accordant_common.files import write_atomically
+
+from accordant_runtime.cluster.errors import ClusterFailure
+from accordant_runtime.cluster.plan import Layout
+from accordant_runtime.contract import Module, NodeId, pausing, shared_fields, stopping
+from accordant_runtime.host.application import RequestError
+from accordant_runtime.host.config import (
+    ClusterConfig,
+    ConfigError,
+    constants_by_node,
+    dump_config,
+    read_config,
+    shared_data,
+)
+from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.upgrade import (
+    TYPES_ONLY,
+    Preview,
+    migrate,
+    pending,
+    preview,
+    require_proof,
+    require_rollback,
+    roll_back,
+)
+from accordant_runtime.load import LoadError
+from accordant_runtime.storage.directory import StorageError, unusable
+from accordant_runtime.storage.store import DATABASE
+from accordant_runtime.types import Types, spec_name
+from accordant_runtime.versions import Upgrade, upgrade_from
+
+Check: TypeAlias = Callable[[ClusterConfig, Mapping[NodeId, Preview]], str]
+"""Checks stored state and returns how, in words, or raises `StorageError`."""
+
+
+@dataclass(frozen=True, slots=True)
+class UpgradeOptions:
+    """How to upgrade a cluster.
+
+    `constants`, `shared`, `parameters` and `answers` give those that the new version adds, as for
+    `Cluster`. `unproved` overrides a missing proof; `check` then sees the state of all nodes first.
+    """
+
+    constants: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
+    shared: Mapping[str, object] = field(default_factory=dict)
+    parameters: Mapping[str, int] = field(default_factory=dict)
+    answers: Mapping[str, object] = field(default_factory=dict)
+    unproved: bool = False
+    check: Check | None = None
+
+
+@contextmanager
+def refusing(layout: Layout) -> Iterator[None]:
+    """Turn what can go wrong with modules, configs and data into `ClusterFailure`."""
+    try:
+        yield
+    except (ConfigError, LoadError, RequestError, StorageError) as error:
+        raise ClusterFailure(str(error)) from None
+    except OSError as error:
+        if error.errno is None:
+            raise  # a timeout
+        raise ClusterFailure(unusable(layout.directory, error)) from None
+
+
+def adapted(config: ClusterConfig, module: Module, options: UpgradeOptions) -> ClusterConfig:
+    """Return a config with the constants that `module` has; `ConfigError` if one is missing."""
+    roles = {id: node.role for id, node in config.nodes.items()}
+    if config.protocol != module.PROTOCOL or not module.ROLES.keys() >= set(roles.values()):
+        config.cluster(module)  # which says what is wrong
+    given, types, nodes = constants_by_node(module, roles, options.constants), Types(module), {}
+    for id, node in config.nodes.items():
+        class_ = module.ROLES[node.role]
+        names = {n for name in types.constants(class_) for n in (name, spec_name(class_, name))}
+        constants = _only(node.constants, names) | given[id]
+        nodes[id] = replace(node, constants={n: v for n, v in constants.items() if v is not None})
+    found = replace(
+        config,
+        nodes=nodes,
+        parameters={**_only(config.parameters, module.CLUSTER_FIELDS), **options.parameters},
+        shared=_only(config.shared, shared_fields(module)) | shared_data(module, options.shared),
+    )
+    found.cluster(module)
+    for id in nodes:
+        found.constants(module, id)
+    return found
+
+
+def _only(table: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
+    return {name: value for name, value in table.items() if name in names}
+
+
+def write_config(path: Path, config: ClusterConfig) -> None:
+    """Replace a cluster file."""
+    draft = path.with_suffix(".accordant-partial")
+    write_atomically(path, dump_config(config).encode(), name=draft, durable=True)
+
+
+def _saved(layout: Layout, version: str) -> Path:
+    return layout.directory / f"cluster-{version[:12]}.toml"
+
+
+def save_config(layout: Layout, upgrades: Collection[Upgrade]) -> None:
+    """Keep a copy of the cluster file for a rollback, if it is still that of an old version."""
+    config = read_config(layout.config)
+    for upgrade in upgrades:
+        with suppress(ConfigError):
+            if adapted(config, upgrade.old, UpgradeOptions()) == config:
+                write_config(_saved(layout, upgrade.sha256), config)
+
+
+def earlier_values(layout: Layout, old: Module, config: ClusterConfig) -> UpgradeOptions:
+    """Return the constants and parameters that a cluster had in an earlier version, if known."""
+    path = _saved(layout, old.SPEC_SHA256)
+    return values_of(read_config(path), config) if path.exists() else UpgradeOptions()
+
+
+def values_of(source: ClusterConfig, config: ClusterConfig) -> UpgradeOptions:
+    """Return the constants and parameters of one config, for the nodes of another."""
+    constants = {id: node.constants for id, node in source.nodes.items() if id in config.nodes}
+    return UpgradeOptions(constants, source.shared, source.parameters)
+
+
+def way_back(new: Module, old: Module) -> Upgrade:
+    """Return the upgrade from `old` to `new`; `ClusterFailure` if there is none."""
+    upgrade = upgrade_from(new, old.SPEC_SHA256)
+    if upgrade is None:
+        raise ClusterFailure(
+            f"the module with the hash {new.SPEC_SHA256[:12]} was not built for an upgrade from "
+            f"{old.SPEC_SHA256[:12]}; build it with `accordant build NEW --from OLD`"
+        )
+    return upgrade
+
+
+def require_restarts(module: Module) -> None:
+    """Raise `ClusterFailure` if some nodes could not return from the restart of an upgrade."""
+    for role in sorted(stopping(module) - pausing(module)):
+        raise ClusterFailure(
+            f"the spec does not let a {role} restart, so its nodes cannot change their version. "
+            "Start a new cluster"
+        )
+
+
+def with_data(layout: Layout, config: ClusterConfig) -> list[NodeId]:
+    """Return the nodes that have not lost their disks."""
+    return [id for id in config.nodes if (layout.data(id) / DATABASE).exists()]
+
+
+def check_previews(
+    config: ClusterConfig, previews: Mapping[NodeId, Preview], options: UpgradeOptions
+) -> str | None:
+    """Return the override for migrations that have no proof, after its check."""
+    if not options.unproved:
+        return None
+    return options.check(config, previews) if options.check and previews else TYPES_ONLY
+
+
+def previews_of(layout: Layout, module: Module, config: ClusterConfig) -> dict[NodeId, Preview]:
+    """Migrate all stopped nodes in memory; raises what a migration would, but for the disk."""
+    return {id: preview(module, id, config, layout.data(id)) for id in with_data(layout, config)}
+
+
+def migrate_node(
+    layout: Layout, module: Module, config: ClusterConfig, id: NodeId, override: str | None
+) -> bool:
+    """Migrate a stopped node, and write that to its log; return whether it needed that."""
+    with _logger(layout, id) as logger:
+        return id in with_data(layout, config) and migrate(
+            module, id, config, layout.data(id), logger=logger, override=override
+        )
+
+
+def roll_back_node(
+    layout: Layout, upgrade: Upgrade, config: ClusterConfig, id: NodeId, override: bool
+) -> None:
+    """Roll a stopped node back, and write that to its log. `config` is the newer version's."""
+    if id in with_data(layout, config):
+        with _logger(layout, id) as logger:
+            new, data = upgrade.new, layout.data(id)
+            roll_back(new, id, config, data, logger=logger, to=upgrade.sha256, override=override)
+
+
+@contextmanager
+def _logger(layout: Layout, id: NodeId) -> Iterator[Any]:
+    log = (layout.node(id) / "log").open("a", encoding="utf-8")
+    try:
+        yield node_logger(id, stream=log)
+    finally:
+        with suppress(OSError):  # a line that a full disk refuses is lost, as in the node
+            log.close()
+
+
+def upgrade_what_is_down(layout: Layout, module: Module, options: UpgradeOptions) -> list[str]:
+    """Migrate all nodes of a cluster that is down, and return a report.
+
+    The caller holds the directory. Raises `ClusterFailure`.
+    """
+    with refusing(layout):
+        config = adapted(read_config(layout.config), module, options)
+        found = (pending(module, layout.data(id)) for id in with_data(layout, config))
+        upgrades = {upgrade.sha256: upgrade for upgrade in found if upgrade is not None}.values()
+        for upgrade in upgrades:
+            require_proof(upgrade, override=options.unproved)
+        previews = previews_of(layout, module, config)
+        unproved = any(upgrade.proved is None for upgrade in upgrades)
+        override = check_previews(config, previews, options) if unproved else None
+        save_config(layout, upgrades)
+        write_config(layout.config, config)
+        done = [id for id in config.nodes if migrate_node(layout, module, config, id, override)]
+    report = [f"override: checked {override}"] if override else []
+    return report + [
+        f"{id} {'migrated' if id in done else 'has nothing to migrate'}" for id in config.nodes
+    ]
+
+
+def roll_back_what_is_down(layout: Layout, new: Module, old: Module, unproved: bool) -> list[str]:
+    """Roll back all nodes of a cluster that is down; otherwise as `upgrade_what_is_down`."""
+    with refusing(layout):
+        upgrade, config = way_back(new, old), read_config(layout.config)
+        earlier = adapted(config, old, earlier_values(layout, old, config))
+        ahead = [id for id in with_data(layout, config) if not pending(new, layout.data(id))]
+        if ahead:
+            require_rollback(upgrade, override=unproved)
+        for id in ahead:
+            roll_back_node(layout, upgrade, config, id, unproved)
+        write_config(layout.config, earlier)
+    return [
+        f"{id} {'rolled back' if id in ahead else 'has nothing to roll back'}"
+        for id in config.nodes
+    ]
