@@ -47,3 +47,8 @@ def fixed_roles(module: Module) -> dict[str, str]:
 def open_roles(module: Module) -> frozenset[str]:
     """Return the roles whose nodes may join and leave a running cluster."""
     return frozenset(module.ROLES.keys() - fixed_roles(module).keys())
+
+
+def refusal(module: Module, role: str) -> str:
+    """Return why the nodes of a role that is not open cannot change."""
+    return f"the nodes of the role {role} are fixed: {fixed_roles(module)[role]}"

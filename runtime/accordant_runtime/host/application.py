@@ -47,7 +47,7 @@ class Node(Protocol):
 
     @property
     def cluster(self) -> Any:
-        """The module's `Cluster`: who there is."""
+        """The module's `Cluster`: all nodes that are or were members. It grows as nodes join."""
 
     @property
     def code(self) -> Role:
@@ -66,7 +66,7 @@ class Node(Protocol):
 
     @property
     def peers(self) -> Sequence[NodeId]:
-        """All other nodes of the cluster, in its order."""
+        """The other members now; this changes as nodes join and are removed."""
 
     @property
     def directory(self) -> Path:
@@ -126,6 +126,8 @@ class Application(Protocol):
     An application may have an attribute `stored_outputs`. If it is False, outputs are not stored,
     and those that a crash swallows are told to nobody: for one that can do without, or finds out
     by itself what has happened when it starts.
+
+    It may have a method `peers_changed()`, which is called after nodes have joined or left.
 
     It may have an attribute `goes_on`. If that is True, a process of it knows all that an earlier
     one was told. Then a node that was stopped, and not killed, goes on where it was: with its

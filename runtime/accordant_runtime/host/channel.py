@@ -49,18 +49,20 @@ class Channel(asyncio.Protocol):
         tls: ssl.SSLContext | None,
         node: NodeId | None = None,
         spec: str | None = None,
+        *,
+        joiner: bool = False,
     ) -> Channel:
         """Connect once, to `node` if one is named. `tls` is from `tls.client_context`.
 
-        `spec` is the hash of the client's module. Raises `Unavailable` if another attempt may
-        succeed, and otherwise another `ClientError`.
+        `spec` is the hash of the client's module. A `joiner` asks as a node, also without TLS.
+        Raises `Unavailable` if another attempt may succeed, and otherwise another `ClientError`.
         """
         where = str(address) if node is None else f"{node} at {address}"
         channel, loop = cls(where), asyncio.get_running_loop()
         try:
             async with asyncio.timeout(HANDSHAKE_SECONDS):
                 await loop.create_connection(lambda: channel, address.host, address.port, ssl=tls)
-                await channel._greet(tls is not None, node, spec)
+                await channel._greet(tls is not None, node, {"spec": spec, "joiner": joiner})
         except BaseException as error:
             channel.abort()
             if isinstance(error, ssl.SSLCertVerificationError):
@@ -77,7 +79,7 @@ class Channel(asyncio.Protocol):
             raise
         return channel
 
-    async def _greet(self, tls: bool, node: NodeId | None, spec: str | None) -> None:
+    async def _greet(self, tls: bool, node: NodeId | None, hello: dict[str, Any]) -> None:
         if self.closed.done():
             raise Disconnected
         if tls:
@@ -85,7 +87,7 @@ class Channel(asyncio.Protocol):
             if found is None or node not in (None, found):
                 raise AccessDenied(f"{self._where} has the certificate of {found or 'no node'}")
         self._pending[0] = (welcome := asyncio.get_running_loop().create_future()), None
-        self._transport.write(calls.encode({"version": calls.VERSION, "spec": spec}))
+        self._transport.write(calls.encode({"version": calls.VERSION, **hello}))
         self.welcome = await welcome
         if node not in (None, self.welcome.get("node")):
             raise ClientError(f"expected {self._where}, but reached {self.welcome.get('node')}")

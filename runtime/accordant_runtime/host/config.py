@@ -19,6 +19,8 @@ A TOML file that all nodes of a cluster share:
     clients = "127.0.0.1:7201"      # for the application, optional
     metrics = "127.0.0.1:7301"      # for Prometheus, optional
     constants = {}                  # the node's `const` variables, encoded as in codec.py
+    join = true                     # it joins a running cluster, and never founds one; optional
+    removed = true                  # it has left for ever; optional
 
 Constants may also stand in a file of their own, in a table for each role or node.
 
@@ -32,7 +34,7 @@ import json
 import re
 import tomllib
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -45,6 +47,7 @@ from accordant_runtime.constants import require_assumptions
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.payloads import PayloadError
+from accordant_runtime.roster import fixed_roles, refusal
 from accordant_runtime.shared import build_cluster, decode_shared, shared_constants
 from accordant_runtime.types import (
     ConstantShape,
@@ -64,7 +67,7 @@ from accordant_runtime.wire.values import UnfitError
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}")
 _T = TypeVar("_T")
 _KEYS: Final = ("protocol", "zero", "parameters", "tls", "nodes", "require_init", "constants")
-_NODE_KEYS: Final = ("role", "address", "clients", "metrics", "constants")
+_NODE_KEYS: Final = ("role", "address", "clients", "metrics", "constants", "join", "removed")
 
 
 class ConfigError(AccordantError):
@@ -81,6 +84,10 @@ class Address:
     def __str__(self) -> str:
         host = f"[{self.host}]" if ":" in self.host else self.host
         return f"{host}:{self.port}"
+
+
+NOWHERE: Final = Address("0.0.0.0", 0)
+"""Stands for the address of a node that has not announced one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +116,7 @@ class NodeConfig:
     clients: Address | None = None
     metrics: Address | None = None
     constants: Mapping[str, Any] = field(default_factory=dict)
+    join: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,7 +125,8 @@ class ClusterConfig:
 
     `zero` has, by role, the nodes that own the least values, if the file names any (host/zero.py).
     With `require_init`, nodes start only from data that was created before (host/creation.py).
-    `shared` are the shared constants, as in the file.
+    `shared` are the shared constants, as in the file. `removed` are the nodes that have left, which
+    are not among `nodes`. `path` is the file, if the config was read from one.
     """
 
     protocol: str
@@ -127,15 +136,43 @@ class ClusterConfig:
     zero: Mapping[str, NodeId] = field(default_factory=dict)
     require_init: bool = False
     shared: Mapping[str, Any] = field(default_factory=dict)
+    removed: Mapping[NodeId, NodeConfig] = field(default_factory=dict)
+    path: Path | None = field(default=None, compare=False)
+
+    @property
+    def everyone(self) -> dict[NodeId, NodeConfig]:
+        """All nodes that are or were members."""
+        return {**self.nodes, **self.removed}
+
+    @property
+    def founders(self) -> dict[NodeId, NodeConfig]:
+        """The nodes that the cluster began with."""
+        return {id: node for id, node in self.everyone.items() if not node.join}
 
     def cluster(self, module: Module) -> Any:
-        """Return the module's `Cluster`; `ConfigError` if the file does not fit the module."""
+        """Return the module's `Cluster`; `ConfigError` if the file does not fit the module.
+
+        It has all nodes that are or were members, and the shared constants of the founders.
+        """
+        cluster, fixed = self.founding(module), fixed_roles(module)
+        for id, node in self.everyone.items():
+            if node.role in fixed and (node.join or id in self.removed):
+                verb = "join" if node.join else "be removed"
+                raise ConfigError(f"{id} cannot {verb}: {refusal(module, node.role)}")
+            if node.join:
+                name = module.CLUSTER_FIELDS[node.role]
+                cluster = replace(cluster, **{name: (*getattr(cluster, name), id)})
+        return cluster
+
+    def founding(self, module: Module) -> Any:
+        """Return the `Cluster` of the founders alone; raises what `cluster` does."""
+        founders = self.founders
         if self.protocol != module.PROTOCOL:
             raise ConfigError(
                 f"the cluster file is for the protocol {self.protocol}, "
                 f"and the module is {module.PROTOCOL}"
             )
-        for node in self.nodes.values():
+        for node in self.everyone.values():
             if node.role not in module.ROLES:
                 known = ", ".join(module.ROLES)
                 raise ConfigError(f"node {node.id}: no role is called `{node.role}`; use {known}")
@@ -149,9 +186,9 @@ class ClusterConfig:
                     raise ConfigError(f"the parameter `{name}` needs a value in [parameters]")
                 values[attribute] = self.parameters[name]
                 continue
-            members = (node.id for node in self.nodes.values() if node.role == name)
+            members = (node.id for node in founders.values() if node.role == name)
             values[attribute] = tuple(members)
-        roles = {node.id: node.role for node in self.nodes.values()}
+        roles = {node.id: node.role for node in founders.values()}
         shared = shared_values(module, roles, self.shared)
         try:
             cluster = build_cluster(module, values, shared)
@@ -159,7 +196,7 @@ class ClusterConfig:
             raise ConfigError(str(error)) from None
         if hasattr(module, "broken_assumptions"):
             try:
-                constants = {id: self.constants(module, id) for id in self.nodes}
+                constants = {id: self.constants(module, id) for id in founders}
                 require_assumptions(module, cluster, constants)
             except ClusterError as error:
                 raise ConfigError(str(error)) from None
@@ -167,8 +204,8 @@ class ClusterConfig:
 
     def constants(self, module: Module, id: NodeId) -> dict[str, object]:
         """Return the constants of a node, decoded; `ConfigError` if one is missing or unknown."""
-        roles = {node.id: node.role for node in self.nodes.values()}
-        return decode_constants(module, roles, id, self.nodes[id].constants)
+        roles = {node.id: node.role for node in self.everyone.values()}
+        return decode_constants(module, roles, id, self.everyone[id].constants)
 
 
 # --- constants -----------------------------------------------------------------------------------
@@ -342,7 +379,7 @@ def _pairs(shape: ConstantShape, value: Any) -> Any:
 
 def read_config(path: Path) -> ClusterConfig:
     """Read a cluster file; `ConfigError` if it cannot be read or is none."""
-    return _read(path, lambda data: _config(data, path.parent))
+    return _read(path, lambda data: replace(_config(data, path.parent), path=path.absolute()))
 
 
 def read_constants(path: Path) -> dict[str, dict[str, Json]]:
@@ -387,7 +424,7 @@ def dump_config(config: ClusterConfig) -> str:
     if config.tls is not None:
         lines += ["", "[tls]", f"ca = {json.dumps(str(config.tls.ca))}"]
         lines.append(f"directory = {json.dumps(str(config.tls.directory))}")
-    for node in config.nodes.values():
+    for node in config.everyone.values():
         lines += ["", f"[nodes.{json.dumps(node.id)}]", f"role = {json.dumps(node.role)}"]
         lines.append(f"address = {json.dumps(str(node.address))}")
         if node.clients is not None:
@@ -397,7 +434,14 @@ def dump_config(config: ClusterConfig) -> str:
         if node.constants:
             pairs = (f"{json.dumps(k)} = {_toml(v)}" for k, v in node.constants.items())
             lines.append(f"constants = {{ {', '.join(pairs)} }}")
+        lines += ["join = true"] if node.join else []
+        lines += ["removed = true"] if node.id in config.removed else []
     return "\n".join(lines) + "\n"
+
+
+def is_name(text: str) -> bool:
+    """Whether a text can name a node."""
+    return _NAME.fullmatch(text) is not None
 
 
 def parse_address(text: object, what: str) -> Address:
@@ -438,6 +482,7 @@ def _config(data: Mapping[str, Any], base: Path) -> ClusterConfig:
     if not members:
         raise ConfigError("has no nodes; each needs a table [nodes.NAME]")
     nodes = {id: _node(id, value) for id, value in members.items()}
+    removed = {id: nodes.pop(id) for id, value in members.items() if value.get("removed")}
     taken: dict[Address, str] = {}
     for node in nodes.values():
         for address in filter(None, (node.address, node.clients, node.metrics)):
@@ -445,11 +490,11 @@ def _config(data: Mapping[str, Any], base: Path) -> ClusterConfig:
                 raise ConfigError(f"nodes {taken[address]} and {node.id} both use {address}")
             taken[address] = node.id
     tls, shared = _tls(data, base), _table(data, "constants")
-    return ClusterConfig(protocol, nodes, parameters, tls, zero, require_init, shared)
+    return ClusterConfig(protocol, nodes, parameters, tls, zero, require_init, shared, removed)
 
 
 def _node(id: NodeId, data: object) -> NodeConfig:
-    if not _NAME.fullmatch(id):
+    if not is_name(id):
         raise ConfigError(
             f"{id!r} cannot name a node: use letters, digits, `_`, `-` and `.`, 63 at most"
         )
@@ -460,6 +505,9 @@ def _node(id: NodeId, data: object) -> NodeConfig:
     if not isinstance(role, str):
         raise ConfigError(f"node {id} needs a `role`")
     constants = _table(data, "constants")
+    for key in ("join", "removed"):
+        if not isinstance(data.get(key, False), bool):
+            raise ConfigError(f"node {id}: `{key}` should be true or false")
     return NodeConfig(
         id,
         role,
@@ -467,6 +515,7 @@ def _node(id: NodeId, data: object) -> NodeConfig:
         _optional(data, "clients", id),
         _optional(data, "metrics", id),
         constants,
+        data.get("join", False),
     )
 
 

@@ -15,7 +15,9 @@ from pathlib import Path
 
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import ClusterConfig, ConfigError
+from accordant_runtime.host.directory import recorded, write_directory
 from accordant_runtime.host.identity import identity
+from accordant_runtime.host.zero import choose
 from accordant_runtime.storage.acquaintances import FILE, Acquaintances
 from accordant_runtime.storage.directory import StorageError, unusable
 from accordant_runtime.storage.store import DATABASE, Identity, MissingData, SqliteStore, Store
@@ -40,6 +42,7 @@ def create_data(
         with closing(open_store(data, module, identity(module, config, id))) as store:
             if not store.incarnation:
                 Acquaintances(data)  # names the disk, which completes the creation
+                write_directory(data, recorded(config, id, choose(module, config)[0], None))
                 return
     raise StorageError(
         f"{data} already holds a node's data, and is unchanged. Data is created only once: "
@@ -78,8 +81,10 @@ def missing_data(id: NodeId, data: Path) -> MissingData:
     """Return the error for a directory without data."""
     return MissingData(
         f"{data} holds no data of {id}. If {id} has run before, starting it empty could lose "
-        "acknowledged writes: mount its disk, or use `accordant cluster replace` (Raft) or "
-        f"`accordant cluster restore`. Only if {id} has never run, create its data once with "
-        "`accordant node --init` (in Python: accordant_runtime.host.creation.create_data). "
+        "acknowledged writes: mount its disk, or use `accordant members replace`, "
+        f"`accordant cluster replace` (Raft) or `accordant cluster restore`. Only if {id} has "
+        "never run, add it to a running cluster with `accordant node --join`, or create its data "
+        "once with `accordant node --init` (in Python: "
+        "accordant_runtime.host.creation.create_data). "
         "To start a whole local cluster over, remove the cluster's directory"
     )

@@ -8,7 +8,7 @@ believed so much: it could stop honest nodes. There a node only does not talk to
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Final
 
@@ -19,9 +19,9 @@ from accordant_runtime.wire.hello import DISK, KNOWN
 
 _WAY_ON: Final = (
     "Starting from this directory would lose the node's promises. Restore its most recent data "
-    "directory. If that is lost, use `accordant cluster replace` (Raft and the key-value store; "
-    "no data is lost), or restore a backup of the whole cluster with `accordant cluster restore`. "
-    "Until then the other nodes continue without this one"
+    "directory. If that is lost, use `accordant members replace` or `accordant cluster replace` "
+    "(no data of Raft is lost), or restore a backup of the whole cluster with `accordant cluster "
+    "restore`. Until then the other nodes continue without this one"
 )
 
 
@@ -42,6 +42,15 @@ class Disks:
         self._known = Acquaintances(directory)
         self._doubtful = doubtful
         self._stop = stop
+
+    def of(self, node: NodeId, own: NodeId) -> str:
+        """Return the name of a node's disk, or an empty text; `own` is this node."""
+        return self._known.own if node == own else self._known.of(node)
+
+    def learn(self, disks: Mapping[NodeId, str]) -> None:
+        """Note the disks that a peer has met, where none is known; it may raise `StorageError`."""
+        for node, disk in disks.items():
+            self._known.meet(node, disk)
 
     def introduce(self, peer: NodeId) -> dict[str, str]:
         """Return what to say to a peer: the names of this node's disk, and of the peer's."""

@@ -84,6 +84,9 @@ class DriftMonitor:
 
     def connected(self, peer: NodeId) -> None:
         """Ask for the peer's reading, now and periodically."""
+        if peer not in self._comparisons:  # it has joined; metrics iterate in another thread
+            self._comparisons = {**self._comparisons, peer: Comparison(*self._drift)}
+            self.violations = {**self.violations, peer: 0}
         self.disconnected(peer)
         self._ask(peer)
 

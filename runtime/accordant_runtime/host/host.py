@@ -14,11 +14,10 @@ import socket
 import ssl
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 from types import TracebackType
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from prometheus_client import CollectorRegistry
 
@@ -33,7 +32,7 @@ from accordant_runtime.contract import (
     legacy_hash,
     links,
 )
-from accordant_runtime.host import lifecycle, zero
+from accordant_runtime.host import joining, lifecycle, zero
 from accordant_runtime.host.addresses import check_addresses
 from accordant_runtime.host.admission import Admission
 from accordant_runtime.host.application import Application, NoApplication, forgets, stores_outputs
@@ -42,6 +41,7 @@ from accordant_runtime.host.bridge import Bridge
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.copies import Copies
 from accordant_runtime.host.creation import open_data
+from accordant_runtime.host.directory import effective
 from accordant_runtime.host.disks import Disks
 from accordant_runtime.host.drift import DriftMonitor
 from accordant_runtime.host.events import DELIVER, REQUEST
@@ -50,8 +50,11 @@ from accordant_runtime.host.incoming import Intake
 from accordant_runtime.host.links import Links, durable_kinds
 from accordant_runtime.host.listening import bind
 from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.members import Members, Removed
 from accordant_runtime.host.node_clock import NodeClock, SystemClock
 from accordant_runtime.host.operations import OPERATIONS
+from accordant_runtime.host.options import DEFAULT_OPTIONS as DEFAULT_OPTIONS
+from accordant_runtime.host.options import Options as Options
 from accordant_runtime.host.peer import Limits
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.requests import Answers, Requests
@@ -66,53 +69,22 @@ from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
 from accordant_runtime.large import LARGE, large_parts
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
+from accordant_runtime.roster import open_roles
 from accordant_runtime.storage.count import CountFile, read_count
 from accordant_runtime.storage.directory import StorageError, is_full
 from accordant_runtime.storage.store import Identity, OtherVersion, SqliteStore, Store, notes_of
-from accordant_runtime.wire.frames import DEFAULT_LIMIT, FrameError
-from accordant_runtime.wire.hello import FORMAT, Hello
+from accordant_runtime.wire.frames import FrameError
+from accordant_runtime.wire.hello import NEWEST, Hello
 from accordant_runtime.wire.links import LinkError
 from accordant_runtime.wire.messages import Body
 from accordant_runtime.wire.numbers import AheadError
-from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT
+from accordant_runtime.wire.pieces import Large
 from accordant_runtime.wire.versions import Discarded, message_codec
 
 TAKEN: Final = "taken"
 """The file with the number up to which the application has taken all outputs."""
 
 OpenStore = Callable[[Path, Module, Identity], Store]
-
-
-@dataclass(frozen=True, slots=True)
-class Options:
-    """How a node runs.
-
-    `insecure_listen` allows it to listen without TLS where other machines can reach it. `trace` is
-    the file that its steps are appended to, if any. `batch_limit` is the number of events that are
-    stepped together at most, and `inbox_limit` the length of the inbox from which on peers have to
-    wait. The other limits are in bytes. `frame_limit` bounds a frame, and is the same on all nodes;
-    a larger message goes in pieces of that size, up to `message_limit`. `waiting_limit` and
-    `disconnected_limit` bound what waits for a peer with and without a connection to it, small
-    messages and large ones each for themselves (host/peer.py). `outbox_limit` bounds the
-    unacknowledged fifo and reliable messages to each node (host/links.py). `serve_clients` lets
-    clients make requests and see outputs, which otherwise only administrators may.
-    `unproved_upgrade` migrates data although that upgrade is not proved (host/upgrade.py).
-    """
-
-    insecure_listen: bool = False
-    trace: Path | None = None
-    frame_limit: int = DEFAULT_LIMIT
-    message_limit: int = DEFAULT_MESSAGE_LIMIT
-    waiting_limit: int = 64 * 1024 * 1024
-    disconnected_limit: int = 64 * 1024
-    batch_limit: int = 1000
-    inbox_limit: int = 20_000
-    outbox_limit: int = 256 * 1024 * 1024
-    serve_clients: bool = False
-    unproved_upgrade: bool = False
-
-
-DEFAULT_OPTIONS: Final = Options()
 
 
 class Host:
@@ -142,6 +114,8 @@ class Host:
         random: Random | None = None,
         clock: SystemClock | None = None,
     ) -> None:
+        if id in config.removed:
+            raise Removed(id)
         if id not in config.nodes:
             known = ", ".join(config.nodes)
             raise ConfigError(f"no node is called `{id}`; there are: {known}")
@@ -149,7 +123,6 @@ class Host:
         self.module = module
         self.config = config.nodes[id]
         self.role = self.config.role
-        self.cluster = config.cluster(module)
         self.options = options
         self.request_limit = options.message_limit // 2
         self.statistics = Statistics()
@@ -158,8 +131,7 @@ class Host:
         self.registry.register(Variables(self))
         self.logger = logger or node_logger(id)
         self.client_tls: ssl.SSLContext | None = None
-        self._constants = config.constants(module, id)
-        self._cluster_config = config
+        self._file = config
         self._tls = config.tls
         self._data = data
         self._application: Application = NoApplication() if application is None else application
@@ -171,17 +143,8 @@ class Host:
         self._system_clock = clock or SystemClock()
         self._durable_kinds = durable_kinds(module)
         self._links: Links | None = None
-        members = self._roles = nodes(module, self.cluster)
-        self._addresses = {peer: config.nodes[peer].address for peer in members if peer != id}
-        self._codec = message_codec(
-            module,
-            members,
-            own=id,
-            frame_limit=options.frame_limit,
-            message_limit=options.message_limit,
-        )
-        self.requests = Requests(module, members)
-        self._answers = Answers(module, members, options.message_limit // 2)
+        new = joining.is_empty(data)
+        self._configure(joining.as_founders(config) if new else effective(module, config, data, id))
         self._staging: Staging | None = None
         self._steps: Steps | None = None
         self._trace: Trace | None = None
@@ -195,6 +158,45 @@ class Host:
         self.output_number = 0
         self.code: Role
         """The generated code of the node."""
+
+    def _configure(self, config: ClusterConfig) -> None:
+        """Take the cluster's nodes, and build what checks values against their names."""
+        if self.id in config.removed:
+            raise Removed(self.id)
+        module, options = self.module, self.options
+        self._cluster_config, self.cluster = config, config.cluster(module)
+        self._constants = config.constants(module, self.id)
+        members = self._roles = nodes(module, self.cluster)
+        self._others = tuple(id for id in members if id in config.nodes and id != self.id)
+        limits = {"frame_limit": options.frame_limit, "message_limit": options.message_limit}
+        self._codec = message_codec(module, members, own=self.id, **limits)
+        self.requests = Requests(module, members)
+        self._answers = Answers(module, members, options.message_limit // 2)
+
+    def _members_changed(self, config: ClusterConfig) -> None:
+        try:
+            self._configure(config)
+            self.cluster = zero.arrange(self.module, self.cluster, self.members.directory.zero)
+            cast(Any, self.code).cluster = self.cluster
+            if self._trace is not None:
+                self._trace.members(self.cluster)
+            if self._links is not None:
+                self._links.update()
+            if self._running and hasattr(self._application, "peers_changed"):
+                self._application.peers_changed()
+        except Exception as error:  # as in a step, whatever goes wrong is a crash
+            self.fail(error)
+
+    def reload(self) -> bool:
+        """Read the cluster file again. If it does not fit, log why, and return False."""
+        try:
+            if self._running:
+                self.members.reload()
+                self.logger.info("cluster file read again")
+        except ConfigError as error:
+            self.logger.error("cluster file ignored", reason=str(error))
+            return False
+        return self._running
 
     # --- life --------------------------------------------------------------------------------
 
@@ -233,6 +235,12 @@ class Host:
         listener = self._listener or bind(self.config.address)
         self._listener = listener
         module, options = self.module, self.options
+        told = options.join or self.config.join
+        asks = told or (open_roles(module) and not self._file.require_init)
+        if asks and joining.is_empty(self._data):
+            place = self.id, self._file, self._data, self.logger
+            await joining.join(module, *place, insist=told, open_store=self._open_store)
+        self._configure(effective(module, self._file, self._data, self.id))
         own = identity(module, self._cluster_config, self.id)
         self._store = store = self._open(own)
         self.copies.store = store
@@ -240,6 +248,16 @@ class Host:
         self._disks = Disks(self._data, doubtful, lambda error: loop.call_soon(self.fail, error))
         owners = zero.settle(self._cluster_config, getattr(store, "zero", own.zero))
         self.cluster = zero.arrange(module, self.cluster, owners)
+        self.members = Members(
+            self,
+            self._file,
+            self._cluster_config,
+            self._data,
+            owners,
+            self._disks,
+            self._members_changed,
+            learns=options.learn_addresses,
+        )
         notes = notes_of(store)
         begins = beginning(
             module,
@@ -281,7 +299,7 @@ class Host:
         self._peers = Peers(
             loop,
             self,
-            self._addresses,
+            {},
             Limits(
                 options.frame_limit,
                 options.message_limit,
@@ -302,15 +320,16 @@ class Host:
             module, self._cluster_config, self.id, owners, notes, lambda: self._codec, self.logger
         )
         self._peers.adopt = self._sessions.adopt
+        self.members.attach(self._peers)
         outbox, mark = self._outputs(store)
         self._steps = steps = Steps(
             loop,
             self,
             store,
             self.bridge,
-            self._answers.check,
+            lambda name, answer: self._answers.check(name, answer),
             self._peers,
-            self._codec.encode,
+            self._encode,
             self._trace,
             options.batch_limit,
             self._random,
@@ -380,13 +399,13 @@ class Host:
         clock: NodeClock | None,
     ) -> None:
         """Provide the durable links and monitor the drift bound, if the module has them."""
-        module, options, codec = self.module, self.options, self._codec
+        module, options = self.module, self.options
         if kinds := self._durable_kinds:
             intake = Intake(
-                peers, kinds, codec.decode, self._admission, staging, steps.add, self.fail
+                peers, kinds, self._decode, self._admission, staging, steps.add, self.fail
             )
             limits = options.outbox_limit, options.inbox_limit
-            self._links = Links(module, self.id, notes, codec.encode, intake, steps.wake, *limits)
+            self._links = Links(module, self.id, notes, self._encode, intake, steps.wake, *limits)
             steps.use(self._links)
             peers.services.append(self._links)
             self.registry.register(self._links)
@@ -552,7 +571,7 @@ class Host:
     @property
     def peers(self) -> Sequence[NodeId]:
         """All other nodes."""
-        return tuple(self._addresses)
+        return self._others
 
     @property
     def directory(self) -> Path:
@@ -582,8 +601,8 @@ class Host:
         """Send bytes to the application on another node; see `Node.send`."""
         if self._peers is None or not self._running:
             return False
-        link = self._peers.members[peer]
-        if not link.takes_bytes:
+        link = self._peers.members.get(peer)
+        if link is None or not link.takes_bytes:
             return False
         if len(body) > self.options.message_limit:
             raise ValueError(f"{len(body)} bytes exceed the message size limit")
@@ -592,8 +611,14 @@ class Host:
 
     # --- what arrives --------------------------------------------------------------------------
 
+    def _encode(self, message: Message) -> bytes | Large:
+        return self._codec.encode(message)
+
+    def _decode(self, kind: int, body: Body, peer: NodeId) -> Message:
+        return self._codec.decode(kind, body, peer)
+
     def _hello(self, peer: NodeId) -> Hello:
-        return Hello(FORMAT, self.module.PROTOCOL, self.module.SPEC_SHA256, self.id, peer)
+        return Hello(NEWEST, self.module.PROTOCOL, self.module.SPEC_SHA256, self.id, peer)
 
     def introduce(self, peer: NodeId) -> dict[str, str]:
         """Return what to say of disks to a peer."""

@@ -22,8 +22,8 @@ def identity(module: Module, config: ClusterConfig, id: NodeId) -> Identity:
         module.PROTOCOL,
         module.SPEC_SHA256,
         id,
-        config.nodes[id].role,
-        describe(module, config.cluster(module), config.constants(module, id)),
+        config.everyone[id].role,
+        describe(module, config.founding(module), config.constants(module, id)),
         *map(remembered, choose(module, config)),
     )
 
@@ -70,18 +70,19 @@ def shared(
 ) -> dict[str, str]:
     """Return what all nodes have to have in common, by what it is.
 
-    A proof speaks of one cluster: its nodes with their roles, its parameters, and, where code asks
-    for it, the owners of the least values. Constants are each node's own, and a proof takes any;
-    but where the spec assumes something of them, it is of those of all nodes.
+    These are the founders with their roles, the parameters, and, where code asks for it, the owners
+    of the least values. Constants are each node's own, and a proof takes any; but where the spec
+    assumes something of them, it is of those of all founders.
     """
+    founders = config.founders.values()
     members = {
-        f"nodes of the role {role}": " ".join(sorted(getattr(cluster, module.CLUSTER_FIELDS[role])))
+        f"nodes of the role {role}": " ".join(sorted(n.id for n in founders if n.role == role))
         for role in module.ROLES
     }
     fixed = {f"parameter {name}": str(v) for name, v in parameters(module, cluster).items()}
     owners = {f"owner of `zero` for {role}": node for role, node in zero.items()}
     found, codec = members | fixed | owners | assumed(module, cluster), Codec(module)
-    for node in config.nodes.values() if hasattr(module, "broken_assumptions") else ():
+    for node in founders if hasattr(module, "broken_assumptions") else ():
         constants = {
             spec_name(module.ROLES[node.role], name): codec.encode(value)
             for name, value in config.constants(module, node.id).items()

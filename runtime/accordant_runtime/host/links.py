@@ -124,7 +124,8 @@ class Links:
             peer, _, first = key.partition(" ")[2].rpartition(" ")
             # The store keeps its notes, which would keep a whole outbox in memory.
             stored[peer][int(first)] = notes.pop(key) if isinstance(notes, dict) else notes[key]
-        packer = Packer(module, encode)
+        packer = self._packer = Packer(module, encode)
+        self._intake = intake
         self._loopback = Loopback(own, packer, stored[own])
         for number in sorted(stored[own]):
             self._add(LINKED, packer.restored(stored[own][number]), self._loopback)
@@ -147,6 +148,20 @@ class Links:
         self._closed = False
         self.level = OPEN
         self._measure()
+
+    def update(self) -> None:
+        """Open links to the peers that have joined, and empty the outboxes to those that left."""
+        for id, member in self._peers.members.items():
+            if id not in self.channels:
+                ends = Outgoing(id, self._packer, 0, {}), Incoming(id, 0, self._intake)
+                self.channels = {**self.channels, id: Channel(member, *ends)}
+        self._abandon()
+        self._measure()
+        self._wake()
+
+    def _abandon(self) -> None:
+        for id in self.channels.keys() - self._peers.members.keys():
+            self.channels[id].outgoing.abandon()
 
     # --- steps ---------------------------------------------------------------------------------
 
@@ -231,11 +246,12 @@ class Links:
     def send(self, receiver: NodeId, message: Message) -> None:
         """Add a message to an outbox."""
         self.dirty = self._due = True
-        channel = self.channels.get(receiver)
-        if channel is None:
-            self._loopback.put(message)
-            self._add(LINKED, message, self._loopback)
+        if receiver not in self._peers.members:  # it is this node, or has left
+            if receiver == self._loopback.peer:
+                self._loopback.put(message)
+                self._add(LINKED, message, self._loopback)
             return
+        channel = self.channels[receiver]
         if message is not self._last:
             self._last = message
             try:
@@ -325,6 +341,9 @@ class Links:
             channel.outgoing.committed()
             channel.durable = channel.incoming.consumed
             self._transmit(channel)
+        if len(self.channels) > len(self._peers.members):
+            self._abandon()
+            self._measure()
 
     def finish(self) -> None:
         """Postpone no commit and no acknowledgement any more."""

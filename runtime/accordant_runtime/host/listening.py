@@ -1,10 +1,19 @@
-"""The socket at which a node listens for others."""
+"""Sockets: the one at which a node listens, and those of its connections."""
 
 from __future__ import annotations
 
+import asyncio
 import socket
+from typing import Any, Final
 
 from accordant_runtime.host.config import Address, ConfigError
+
+_USER_TIMEOUT: Final = 10_000
+"""After so many milliseconds without an acknowledgement a connection is given up."""
+
+_UNSENT: Final = 256 * 1024
+"""So many bytes the system takes before it can send them, about. By itself it takes some MB, and
+small messages would wait behind as much of a large one."""
 
 
 def bind(address: Address) -> socket.socket:
@@ -23,3 +32,34 @@ def bind(address: Address) -> socket.socket:
         listener.close()
         raise ConfigError(f"cannot listen at {address}: {error.strerror}") from None
     return listener
+
+
+async def accept(
+    loop: asyncio.AbstractEventLoop, listener: socket.socket
+) -> tuple[socket.socket, Any]:
+    """Accept a connection, as `loop.sock_accept` does; that loses one if it is cancelled then."""
+    await asyncio.sleep(0)  # many who come at once must not hold up the rest
+    while True:
+        try:
+            accepted, address = listener.accept()
+        except BlockingIOError:
+            ready = asyncio.Event()
+            loop.add_reader(listener, ready.set)
+            try:
+                await ready.wait()
+            finally:
+                loop.remove_reader(listener)
+        else:
+            accepted.setblocking(False)
+            return accepted, address
+
+
+def tune(sock: Any) -> None:
+    """Have the system notice a peer that has vanished without a word, and queue little itself."""
+    if sock is None or sock.family not in (socket.AF_INET, socket.AF_INET6):
+        return
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    if hasattr(socket, "TCP_USER_TIMEOUT"):
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _USER_TIMEOUT)
+    if hasattr(socket, "TCP_NOTSENT_LOWAT"):
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _UNSENT)

@@ -195,6 +195,10 @@ class Outgoing:
                 self.garbage += run.size
                 self._deleted.append(run.first)
 
+    def abandon(self) -> None:
+        """Release all committed messages: the peer has left."""
+        self.acknowledge(self._committed)
+
     def problems(self) -> Iterator[str]:
         """Yield why committed messages cannot be sent."""
         return (run.problem for run in self._waiting if run.problem)

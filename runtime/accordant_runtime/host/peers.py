@@ -1,10 +1,10 @@
 """The connections of a node to its peers.
 
 There is one connection between two nodes, used in both directions. The node whose name comes first
-in the order of strings dials, so that the two never dial each other at the same time; it dials
-again after a pause that doubles from try to try, up to a second, with jitter. A new connection of
-a peer takes the place of an old one, which is closed: what was on its way there is lost, and
-nothing that was sent later on one connection arrives before what was sent earlier on another.
+in the order of strings dials, so that the two never dial each other at the same time (dialing.py).
+A new connection of a peer takes the place of an old one, which is closed: what was on its way there
+is lost, and nothing that was sent later on one connection arrives before what was sent earlier on
+another.
 
 What waits for a peer, and which of it goes first, is the matter of `host/peer.py`.
 
@@ -20,22 +20,29 @@ import ssl
 from collections.abc import Callable, Collection, Coroutine, Mapping
 from contextlib import suppress
 from functools import partial
-from random import Random
-from typing import Any, Final, Protocol, cast
+from typing import Any, Final, cast
 
 from msgspec import structs
 
 from accordant_runtime.contract import Message, NodeId
-from accordant_runtime.host.config import Address
+from accordant_runtime.host.config import NOWHERE, Address
+from accordant_runtime.host.dialing import LONGEST_PAUSE as LONGEST_PAUSE
+from accordant_runtime.host.dialing import SHORTEST_PAUSE as SHORTEST_PAUSE
+from accordant_runtime.host.dialing import dial, knock
+from accordant_runtime.host.listening import accept as accept
+from accordant_runtime.host.listening import tune as tune
 from accordant_runtime.host.peer import Limits, Peer
+from accordant_runtime.host.services import Receiver, Roster, Service
 from accordant_runtime.host.statistics import Statistics
 from accordant_runtime.host.tls import certified
 from accordant_runtime.host.upgrade_peers import AGAIN, Dialects
 from accordant_runtime.wire.calls import CLIENT
+from accordant_runtime.wire.directory import DIRECTORY, Entry, decode_directory, encode_directory
 from accordant_runtime.wire.frames import BYTES, FIRST_MESSAGE, REFUSAL, FrameError, FrameReader
 from accordant_runtime.wire.hello import (
     DISK,
     KNOWN,
+    NEWEST,
     OLDER,
     SHARED_LIMIT,
     Hello,
@@ -54,60 +61,8 @@ from accordant_runtime.wire.messages import Body
 from accordant_runtime.wire.pieces import BEGINNING, PIECE, Assembler, Large
 
 HANDSHAKE_SECONDS: Final = 5.0
-SHORTEST_PAUSE: Final = 0.02
-LONGEST_PAUSE: Final = 1.0
 MOST_STRANGERS: Final = 256
 """Accepted connections of which it is not known yet whose they are."""
-
-_USER_TIMEOUT: Final = 10_000
-"""After so many milliseconds without an acknowledgement a connection is given up."""
-
-_UNSENT: Final = 256 * 1024
-"""So many bytes the system takes before it can send them, about. By itself it takes some MB, and
-small messages would wait behind as much of a large one."""
-
-
-class Receiver(Protocol):
-    """Takes what peers send."""
-
-    def message(self, peer: NodeId, kind: int, body: Body) -> None:
-        """Take a message of the protocol; `FrameError` if it is none."""
-
-    def received(self, peer: NodeId, body: bytes) -> None:
-        """Take bytes of the application; `FrameError` if it refuses them."""
-
-    def introduce(self, peer: NodeId) -> dict[str, str]:
-        """Return the names of this node's disk and of the peer's, as `DISK` and `KNOWN`."""
-
-    def meet(self, peer: NodeId, disk: str, known: str) -> str | None:
-        """Note the disk of a peer, which knows this one's as `known`.
-
-        Return why not to talk, if one of the two was lost.
-        """
-
-    @property
-    def busy(self) -> bool:
-        """Whether so much waits to be handled that no more is to be read for now."""
-
-
-class Service(Protocol):
-    """Uses the connections for frames of its own `kinds`."""
-
-    @property
-    def kinds(self) -> Collection[int]:
-        """The kinds of its frames."""
-
-    def connected(self, peer: NodeId) -> None:
-        """Start on a new connection, which may replace another."""
-
-    def disconnected(self, peer: NodeId) -> None:
-        """Learn that the connection has ended."""
-
-    def writable(self, peer: NodeId) -> None:
-        """Learn that a paused connection has drained."""
-
-    def frame(self, peer: NodeId, kind: int, body: bytes) -> None:
-        """Take a frame; `FrameError` if it is invalid."""
 
 
 class Connection(asyncio.Protocol):
@@ -125,6 +80,8 @@ class Connection(asyncio.Protocol):
         self._certified: str | None = None
         self._said: Hello | None = None
         self._hello: Hello | None = None  # the peer's, until it has said what it shares
+        self._shared: dict[str, str] | None = None  # that, until it has sent its directory
+        self._revision = 0  # of the directory that this node has sent
         self.paused = False
         self.refused = False  # by either end, after the handshake
         self.peer: Peer | None = None
@@ -153,7 +110,7 @@ class Connection(asyncio.Protocol):
         if self._expected is not None:
             # A fallback is for one attempt: the peer may have been upgraded by the next.
             id = self._expected.id
-            self._greet(self._expected, peers.fallbacks.pop(id, peers.hello(id)))
+            self._greet(id, peers.fallbacks.pop(id, peers.hello(id)))
 
     def data_received(self, data: bytes) -> None:
         """Take what has arrived."""
@@ -184,6 +141,9 @@ class Connection(asyncio.Protocol):
             if kind in service.kinds:
                 service.frame(peer, kind, bytes(body))
                 return
+        if kind == DIRECTORY and self.gossips and self._peers.directory is not None:
+            self._peers.directory.merge(peer, decode_directory(kind, bytes(body)))
+            return
         if kind == REFUSAL and self._peers.strict:
             self.refused = True
             raise FrameError(f"it refuses this node: {decode_handshake(kind, bytes(body))}")
@@ -195,7 +155,7 @@ class Connection(asyncio.Protocol):
         if kind == BYTES:
             self._peers.receiver.received(peer, bytes(body))
         else:
-            self._peers.receiver.message(peer, kind + self._peers.members[peer].shift, body)
+            self._peers.receiver.message(peer, kind + cast(Peer, self.peer).shift, body)
 
     def eof_received(self) -> None:
         """Close when the other side has ended; a frame that has begun is one too few."""
@@ -232,37 +192,47 @@ class Connection(asyncio.Protocol):
             self.transport.abort()
         self._end()
 
+    def close(self) -> None:
+        """Close the connection after what was written."""
+        self.transport.close()
+        self._end()
+
+    @property
+    def gossips(self) -> bool:
+        """Whether the peer exchanges directories."""
+        return self._hello is not None and self._hello.format == NEWEST
+
     # --- the handshake ---------------------------------------------------------------------
 
-    def _greet(self, peer: Peer, like: Hello) -> None:
+    def _greet(self, peer: NodeId, like: Hello) -> None:
         """Say hello with the format and hash of `like`, and what this node shares with others."""
-        hello = structs.replace(self._peers.hello(peer.id), format=like.format, spec=like.spec)
+        hello = structs.replace(self._peers.hello(peer), format=like.format, spec=like.spec)
         self._said = hello
         if hello.format == OLDER:
             self.transport.write(encode_hello(hello))
         else:
-            disks = self._peers.receiver.introduce(peer.id)
+            disks = self._peers.receiver.introduce(peer)
             shared = (self._peers.dialects.of(hello.spec) or self._peers).shared
             self.transport.write(encode_hello(hello) + encode_shared({**shared, **disks}))
+        if hello.format == NEWEST:
+            self._send_directory()
+
+    def _send_directory(self) -> None:
+        if (directory := self._peers.directory) is not None:
+            self._revision = directory.revision
+            self.transport.write(encode_directory(directory.entries()))
 
     def _shake(self, data: bytes) -> None:
         frames = self._reader.feed(data)
         for kind, body in frames:
             if self._hello is not None:
-                said, peer = decode_shared(kind, body), self._peers.members[self._hello.sender]
-                disk, known = said.pop(DISK, ""), said.pop(KNOWN, "")
-                own = (self._peers.dialects.of(self._hello.spec) or self._peers).shared
-                problem = difference(own, said)
-                if problem is not None:
-                    self._object("cluster", problem)
+                entries = {} if self._shared is None else decode_directory(kind, body)
+                if self._shared is None:
+                    self._shared = decode_shared(kind, body)
+                    if self.gossips:
+                        continue
+                if not self._meet(self._hello, self._shared, entries):
                     return
-                lost = self._peers.receiver.meet(peer.id, disk, known)
-                if lost is not None:
-                    if self._expected is None:  # it sees by what this node knows what is wrong
-                        self._greet(peer, self._hello)
-                    self._refuse("disk", lost, gently=True)
-                    return
-                self._welcome(peer)
                 break
             if kind == CLIENT and self._expected is None and self._peers.adopt is not None:
                 self._peers.adopt(self.transport, body)
@@ -293,6 +263,34 @@ class Connection(asyncio.Protocol):
         for kind, body in frames:
             self._take(self.peer.id, kind, body)
 
+    def _meet(self, hello: Hello, said: dict[str, str], entries: dict[NodeId, Entry]) -> bool:
+        """End the handshake; return whether the connection now serves the peer."""
+        peers, sender, directory = self._peers, hello.sender, self._peers.directory
+        disk, known = said.pop(DISK, ""), said.pop(KNOWN, "")
+        problem = difference((peers.dialects.of(hello.spec) or peers).shared, said)
+        removed = directory is not None and directory.is_removed(sender)
+        if directory is not None and not (problem or removed or sender in peers.members):
+            problem = directory.objection(sender, entries, known)
+        if problem is not None:
+            self._object("cluster", problem)
+            return False
+        lost = f"{sender} was removed" if removed else peers.receiver.meet(sender, disk, known)
+        if lost is None and directory is not None:
+            directory.merge(sender, entries)
+        if self.closed.done():
+            return False
+        knocks = (self._expected is None) == (sender > hello.receiver)
+        if lost is None and not (knocks or peers.stopping) and sender in peers.members:
+            self._welcome(peers.members[sender])
+            return True
+        if self._expected is None:  # it sees by what this node knows what is wrong
+            self._greet(sender, hello)
+        if lost is None:
+            self.close()
+        else:
+            self._refuse("removed" if removed else "disk", lost, gently=True)
+        return False
+
     def _object(self, reason: str, problem: str) -> None:
         """Refuse a peer that does not fit; if it has dialled, it has not heard from us yet."""
         if self._expected is None:
@@ -308,7 +306,8 @@ class Connection(asyncio.Protocol):
         if reason == AGAIN:
             other = peers.hello(peer.id)
         if other is not None:
-            peers.fallbacks[peer.id] = other
+            if other.format == NEWEST or other.sender < peer.id:  # older nodes know no knock
+                peers.fallbacks[peer.id] = other
         elif peers.refusals.get(peer.id) != reason:
             peers.refusals[peer.id] = reason
             about = self._about() | peers.dialects.advice(reason)
@@ -323,11 +322,14 @@ class Connection(asyncio.Protocol):
             return problem
         if hello.format == OLDER and (dialect or self._peers).strict:
             return "it runs an older runtime, which does not provide what the spec assumes"
-        if hello.sender not in self._peers.members:
+        directory, plain = self._peers.directory, hello.format != NEWEST
+        if plain and directory is not None and directory.grown:
+            return "it runs an older runtime, which cannot follow changes of members"
+        if plain and hello.sender not in self._peers.members:
             return f"no other node of the cluster is called {hello.sender!r:.80}"
         if self._certified is not None and self._certified != hello.sender:
             return f"it claims to be {hello.sender}, but its certificate is for {self._certified}"
-        if self._expected is None and hello.sender > own.sender:
+        if plain and self._expected is None and hello.sender > own.sender:
             return f"{own.sender} dials {hello.sender}, not the other way round"
         if dialect and self._expected is None and not self._peers.dialects.believes(hello.sender):
             return AGAIN
@@ -341,7 +343,9 @@ class Connection(asyncio.Protocol):
         assert self._hello is not None
         older = self._hello.format == OLDER
         if self._expected is None:
-            self._greet(peer, self._hello)
+            self._greet(peer.id, self._hello)
+        elif self.gossips and peers.directory and peers.directory.revision != self._revision:
+            self._send_directory()
         if older:
             peers.logger.warning(
                 "older peer, which does not say what cluster it is of", peer=peer.id
@@ -371,8 +375,7 @@ class Connection(asyncio.Protocol):
         about = self._about() | self._peers.dialects.advice(text)
         self._peers.logger.warning("refused", kind=reason, reason=text, **about)
         if gently:
-            self.transport.close()
-            self._end()
+            self.close()
         else:
             self.abort()
 
@@ -427,6 +430,11 @@ class Peers:
         """`once` are the messages whose copies count; `strict` refuses the older handshake."""
         self.services: list[Service] = []
         self.dialects = Dialects()
+        self.directory: Roster | None = None
+        self.stopping = False
+        self._own: NodeId | None = None  # once it dials
+        self._addresses: dict[NodeId, tuple[Address, ...]] = {n: (a,) for n, a in addresses.items()}
+        self._dialing: dict[NodeId, asyncio.Task[None]] = {}
         self.adopt: Callable[[asyncio.Transport, bytes], None] | None = None  # takes clients
         self.strict = strict
         self._once = once
@@ -452,7 +460,6 @@ class Peers:
         self.refusals: dict[NodeId, str] = {}  # what peers say again and again, to log it once
         self.fallbacks: dict[NodeId, Hello] = {}  # what to say next to older peers
         self._ignored: set[NodeId] = set()  # of which the log says that a message was
-        self._random = Random()
 
     def listen(self, listener: socket.socket) -> None:
         """Accept the connections of peers on a bound socket."""
@@ -463,9 +470,71 @@ class Peers:
 
     def dial(self, own: NodeId) -> None:
         """Start to dial the peers whose names come after one's own."""
+        self._own = own
         for peer in self.members.values():
-            if own < peer.id:
-                self._run(self._dial(peer))
+            self._reach(peer)
+
+    def update(self, addresses: Mapping[NodeId, tuple[Address, ...]]) -> None:
+        """Have exactly these peers from now on, each with the addresses to try in turn."""
+        for id in self.members.keys() - addresses.keys():
+            connection = cast(Connection | None, self.members[id].connection)
+            if connection is not None:
+                connection.close()
+            if id in self._dialing:
+                self._dialing.pop(id).cancel()
+            del self.members[id], self._addresses[id], self.statistics.connected[id]
+        for id, places in addresses.items():
+            if id not in self.members:
+                self.members[id] = Peer(
+                    id, NOWHERE, self.limits, self.statistics, self.loop.call_soon
+                )
+            if (before := self._addresses.get(id)) != places:
+                peer, self._addresses[id] = self.members[id], places
+                peer.address = places[0] if places else NOWHERE
+                if peer.connection is not None and peer.address not in (before or ()):
+                    peer.connection.abort()  # its old host may have vanished without a word
+                self._reach(peer)
+
+    def announce(self, frames: bytes) -> None:
+        """Write changes of the directory to all peers, ahead of whatever waits."""
+        for peer in self.members.values():
+            connection = cast(Connection | None, peer.connection)
+            if connection is not None and connection.gossips:
+                if not connection.transport.is_closing():
+                    connection.transport.write(frames)
+            elif connection is not None and self.directory and self.directory.grown:
+                connection.abort()
+
+    def _reach(self, peer: Peer) -> None:
+        """Start, or start again, to dial a peer or to knock."""
+        if self._own is None or self.stopping:
+            return
+        if peer.id in self._dialing:
+            self._dialing.pop(peer.id).cancel()
+        attempt, addresses = partial(self._attempt, peer), self._addresses[peer.id]
+        if self._own < peer.id:
+            self._dialing[peer.id] = self._run(dial(attempt, addresses, self.logger, peer.id))
+        elif self.directory is not None and (delay := self.directory.knock_delay()) is not None:
+            work = knock(attempt, addresses, lambda: peer.connection is not None, delay)
+            self._dialing[peer.id] = self._run(work)
+
+    async def _attempt(self, peer: Peer, address: Address) -> bool | None:
+        """Connect, unless there is a connection, and wait for its end; see `dialing.Attempt`."""
+        connection = cast(Connection | None, peer.connection) or Connection(self, peer)
+        try:
+            if connection.peer is None:
+                async with asyncio.timeout(HANDSHAKE_SECONDS):
+                    await self.loop.create_connection(
+                        partial(_same, connection), address.host, address.port, ssl=self._dial_tls
+                    )
+            await asyncio.shield(connection.closed)
+        finally:
+            # When dialing is over, a connection to a peer still serves until `close`.
+            if connection.peer is None:
+                connection.abort()
+        if peer.id in self.fallbacks:
+            return None
+        return connection.peer is not None and not connection.refused
 
     def send(self, sends: list[Any], encode: Callable[[Message], bytes | Large]) -> None:
         """Send what steps have to send, effects `Send`; a message to several is encoded once."""
@@ -475,7 +544,9 @@ class Peers:
         data: bytes | Large = b""
         for effect in sends:
             receiver, message = effect.receiver, effect.message
-            peer = members[receiver]
+            peer = members.get(receiver)
+            if peer is None:
+                continue  # it was removed
             if peer.large and type(message) not in self._once and peer.carries(message):
                 continue
             try:
@@ -508,14 +579,15 @@ class Peers:
         """Close the connection to a peer because of a frame that it has sent earlier."""
         self.statistics.refuse(error.reason)
         self.logger.warning("refused", kind=error.reason, reason=str(error), peer=peer)
-        connection = self.members[peer].connection
+        connection = self.members[peer].connection if peer in self.members else None
         if connection is not None:
             connection.abort()
 
-    def _run(self, work: Coroutine[Any, Any, None]) -> None:
+    def _run(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         task = self.loop.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        return task
 
     async def _accept(self, listener: socket.socket) -> None:
         """Accept connections one by one.
@@ -558,45 +630,12 @@ class Peers:
             )
         except OSError as error:  # `SSLError` is one
             if connection in self.strangers:  # else it had to make room
-                self._turn_away("tls", address, _text(error))
+                self._turn_away("tls", address, str(error) or type(error).__name__)
                 connection.abort()
 
     def _turn_away(self, reason: str, address: Any, text: str) -> None:
         self.statistics.refuse(reason)
         self.logger.warning("refused", kind=reason, reason=text, address=str(address))
-
-    async def _dial(self, peer: Peer) -> None:
-        pause, told = SHORTEST_PAUSE, ""
-        while True:
-            connection = Connection(self, peer)
-            try:
-                async with asyncio.timeout(HANDSHAKE_SECONDS):
-                    await self.loop.create_connection(
-                        partial(_same, connection),
-                        peer.address.host,
-                        peer.address.port,
-                        ssl=self._dial_tls,
-                    )
-            except (OSError, TimeoutError) as error:
-                connection.abort()
-                if (reason := _text(error)) != told:
-                    self.logger.info("cannot connect", peer=peer.id, reason=reason)
-                told = reason
-            else:
-                told = ""
-                try:
-                    await asyncio.shield(connection.closed)
-                finally:
-                    # When dialing is over, a connection to a peer still serves until `close`.
-                    if connection.peer is None:
-                        connection.abort()
-                if peer.id in self.fallbacks:
-                    await asyncio.sleep(SHORTEST_PAUSE)
-                    continue
-                if connection.peer is not None and not connection.refused:
-                    pause = SHORTEST_PAUSE
-            await asyncio.sleep(pause * (0.5 + self._random.random()))
-            pause = min(2 * pause, LONGEST_PAUSE)
 
     def hold(self, connection: Connection) -> None:
         """Read no more from a connection until `resume`."""
@@ -612,6 +651,7 @@ class Peers:
 
     def stop_accepting(self) -> None:
         """Accept and dial nobody any more; the connections to peers stay."""
+        self.stopping = True
         for task in self._tasks:
             task.cancel()
 
@@ -641,40 +681,5 @@ class Peers:
             self._listener.close()
 
 
-async def accept(
-    loop: asyncio.AbstractEventLoop, listener: socket.socket
-) -> tuple[socket.socket, Any]:
-    """Accept a connection, as `loop.sock_accept` does; that loses one if it is cancelled then."""
-    await asyncio.sleep(0)  # many who come at once must not hold up the rest
-    while True:
-        try:
-            accepted, address = listener.accept()
-        except BlockingIOError:
-            ready = asyncio.Event()
-            loop.add_reader(listener, ready.set)
-            try:
-                await ready.wait()
-            finally:
-                loop.remove_reader(listener)
-        else:
-            accepted.setblocking(False)
-            return accepted, address
-
-
-def _text(error: BaseException) -> str:
-    return str(error) or type(error).__name__
-
-
 def _same(connection: Connection) -> Connection:
     return connection
-
-
-def tune(sock: Any) -> None:
-    """Have the system notice a peer that has vanished without a word, and queue little itself."""
-    if sock is None or sock.family not in (socket.AF_INET, socket.AF_INET6):
-        return
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    if hasattr(socket, "TCP_USER_TIMEOUT"):
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _USER_TIMEOUT)
-    if hasattr(socket, "TCP_NOTSENT_LOWAT"):
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _UNSENT)

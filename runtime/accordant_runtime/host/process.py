@@ -84,7 +84,7 @@ def run_node(
 
     `app` names the factory of its application, if it has one. SIGTERM and SIGINT stop the node
     gracefully: `STOPPED`; the second of them ends the process at once. If the node fails, or its
-    application does not start, that is logged: `FAILED`.
+    application does not start, that is logged: `FAILED`. SIGHUP reads the cluster file again.
     Raises `ConfigError` and `StorageError` if it cannot start, or its directory turns out not to be
     the one that its peers know.
     """
@@ -97,6 +97,7 @@ def run_node(
             with _cancelled_by_signals():
                 application = None if factory is None else make(factory)
                 host = Host(module, id, config, data, application, options=options, logger=logger)
+                asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, host.reload)
                 async with host:
                     await host.wait()
         except ApplicationError as error:

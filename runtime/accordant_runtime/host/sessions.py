@@ -17,7 +17,7 @@ from accordant_common.errors import AccordantError
 
 from accordant_runtime.host.application import HostError, RequestError
 from accordant_runtime.host.config import Address
-from accordant_runtime.host.tls import ADMIN, CLIENT, holder, is_loopback
+from accordant_runtime.host.tls import ADMIN, CLIENT, NODE, holder, is_loopback
 from accordant_runtime.versions import upgrade_from
 from accordant_runtime.wire import calls
 from accordant_runtime.wire.calls import AccessDenied, ClientError, Disconnected, Unavailable
@@ -77,7 +77,7 @@ class Sessions:
             access, name = holder(transport.get_extra_info("peercert"))
         else:
             local = is_loopback(Address(*(transport.get_extra_info("peername") or ("", 0))[:2]))
-            access, name = ADMIN if local else CLIENT, None
+            access, name = ADMIN if local else NODE if said.get("joiner") else CLIENT, None
         session = Session(self, transport, access or "", name, spec)
         transport.set_protocol(session)
         error: ClientError

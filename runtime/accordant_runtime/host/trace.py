@@ -23,7 +23,8 @@ number in `batch` what it had to become. A batch that needs no commit and has no
 happened, as far as anybody can tell.
 
 In a module with clocks, steps have `now`, and `begin` and `batch` have the exact reading as
-`clock`. In one with shared constants, `begin` has them as `shared`.
+`clock`. In one with shared constants, `begin` has them as `shared`. When nodes join, a line
+`{"members": …}` has the new `cluster`.
 
 `begin` with an `incarnation` above 1 is a restart after whatever went before: a crash, or `end`,
 which a node writes that is stopped gracefully. To the protocol they are the same. A first life may
@@ -51,7 +52,7 @@ from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Effects, Module, NodeId
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.large import Fingerprint, fingerprint
-from accordant_runtime.membership import parameters
+from accordant_runtime.membership import by_role, parameters
 from accordant_runtime.schedule import encode_step
 from accordant_runtime.shared import encode_shared
 from accordant_runtime.step import Handled
@@ -112,10 +113,7 @@ class Trace:
                     "spec_sha256": module.SPEC_SHA256,
                     "node": node,
                     "role": role,
-                    "cluster": {
-                        name: list(getattr(cluster, module.CLUSTER_FIELDS[name]))
-                        for name in module.ROLES
-                    },
+                    "cluster": by_role(module, cluster),
                     "parameters": parameters(module, cluster),
                     "constants": self._codec.encode_constants(role, constants),
                     **({"shared": shared} if shared else {}),
@@ -127,6 +125,10 @@ class Trace:
             }
         )
         self._flush()
+
+    def members(self, cluster: Any) -> None:
+        """Note that the following steps know these nodes."""
+        self._add({"members": by_role(self._module, cluster)})
 
     def step(self, step: Handled, effects: Effects | None) -> None:
         """Note a step, to be written with its batch."""

@@ -55,7 +55,7 @@ def earlier_config(
                 value = down.of(ours[name].shape(value), constant.shape(value))(value)
                 shared[name] = shared_data(old, {name: value}).get(name)
     nodes = {}
-    for node in config.nodes.values():
+    for node in (config.founders | {id: config.nodes[id]}).values():
         source, target = new.ROLES[node.role], old.ROLES[node.role]
         stored = facts.get("constants", {}) if node.role == config.nodes[id].role else {}
         constants = {spec_name(target, name): data for name, data in stored.items()}
@@ -70,6 +70,7 @@ def earlier_config(
     return replace(
         config,
         nodes=nodes,
+        removed={},
         parameters={name: value for name, value in known.items() if name in old.CLUSTER_FIELDS},
         shared=_present(shared),
     )

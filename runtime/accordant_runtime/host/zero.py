@@ -31,7 +31,7 @@ def choose(module: Module, config: ClusterConfig) -> tuple[Owners, Owners]:
     Both are empty if no code asks. Raises `ConfigError` if the cluster file names a wrong node.
     """
     members = {
-        role: [n.id for n in config.nodes.values() if n.role == role] for role in module.ROLES
+        role: [n.id for n in config.founders.values() if n.role == role] for role in module.ROLES
     }
     for role, node in config.zero.items():
         if node not in members.get(role, ()):

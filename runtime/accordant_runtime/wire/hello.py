@@ -12,6 +12,7 @@ legacy hash, the next hello has it. Two nodes with newer modules never use it, a
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from hashlib import sha256
 from typing import Final
@@ -23,6 +24,9 @@ from accordant_runtime.wire.frames import HELLO, REFUSAL, SHARED, FrameError, fr
 
 FORMAT: Final = 3
 """The version of frames and handshake."""
+
+NEWEST: Final = 4
+"""The version in which a directory (wire/directory.py) follows, and may change later."""
 
 DISK: Final = "disk"
 KNOWN: Final = "known disk"
@@ -67,7 +71,12 @@ def encode_hello(hello: Hello) -> bytes:
 
 def encode_shared(shared: Mapping[str, str]) -> bytes:
     """Return the frame that says what all nodes have to share: by what it is, its value."""
-    return frame(SHARED, _encode({name: _brief(value) for name, value in shared.items()}))
+    return frame(SHARED, _encode(briefly(shared)))
+
+
+def briefly(shared: Mapping[str, str]) -> dict[str, str]:
+    """Return what nodes share as a peer receives it."""
+    return {name: _brief(value) for name, value in shared.items()}
 
 
 def _brief(value: str) -> str:
@@ -123,8 +132,9 @@ OLDER_REFUSAL: Final = f"it speaks format {FORMAT}, this node {OLDER}"
 
 def fallback(said: Hello, refusal: str, legacy: str | None) -> Hello | None:
     """Return the hello to try next, if an older node has refused `said` only for being newer."""
-    if refusal == OLDER_REFUSAL:
-        return msgspec.structs.replace(said, format=OLDER)
+    older = re.fullmatch("it speaks format [0-9]+, this node ([23])", refusal)
+    if older is not None and int(older[1]) < said.format:
+        return msgspec.structs.replace(said, format=int(older[1]))
     if legacy not in (None, said.spec) and refusal.endswith(f", this node's {legacy}"):
         return msgspec.structs.replace(said, spec=legacy)
     return None
@@ -136,7 +146,7 @@ def objection(own: Hello, other: Hello, legacy: str | None = None) -> str | None
     None if it can. `own.receiver` is the peer that is meant; empty for any. `legacy` is another
     hash of the same spec.
     """
-    if other.format not in (own.format, OLDER):
+    if not OLDER <= other.format <= own.format:
         return f"it speaks format {other.format}, this node {own.format}"
     if other.protocol != own.protocol:
         return f"it runs the protocol {other.protocol!r:.80}, this node {own.protocol}"

@@ -1,0 +1,46 @@
+"""The settings of a host."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from accordant_runtime.wire.frames import DEFAULT_LIMIT
+from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    """How a node runs.
+
+    `insecure_listen` allows it to listen without TLS where other machines can reach it. `trace` is
+    the file that its steps are appended to, if any. `batch_limit` is the number of events that are
+    stepped together at most, and `inbox_limit` the length of the inbox from which on peers have to
+    wait. The other limits are in bytes. `frame_limit` bounds a frame, and is the same on all nodes;
+    a larger message goes in pieces of that size, up to `message_limit`. `waiting_limit` and
+    `disconnected_limit` bound what waits for a peer with and without a connection to it, small
+    messages and large ones each for themselves (host/peer.py). `outbox_limit` bounds the
+    unacknowledged fifo and reliable messages to each node (host/links.py). `serve_clients` lets
+    clients make requests and see outputs, which otherwise only administrators may.
+    `unproved_upgrade` migrates data although that upgrade is not proved (host/upgrade.py). With
+    `join`, a node without data joins a running cluster, and never founds one (host/joining.py).
+    Without `learn_addresses` it dials only the addresses in its file.
+    """
+
+    insecure_listen: bool = False
+    trace: Path | None = None
+    frame_limit: int = DEFAULT_LIMIT
+    message_limit: int = DEFAULT_MESSAGE_LIMIT
+    waiting_limit: int = 64 * 1024 * 1024
+    disconnected_limit: int = 64 * 1024
+    batch_limit: int = 1000
+    inbox_limit: int = 20_000
+    outbox_limit: int = 256 * 1024 * 1024
+    serve_clients: bool = False
+    unproved_upgrade: bool = False
+    join: bool = False
+    learn_addresses: bool = True
+
+
+DEFAULT_OPTIONS: Final = Options()
