@@ -29,6 +29,7 @@ from accordant_runtime.wire.frames import (
 )
 from accordant_runtime.wire.hello import (
     FORMAT,
+    NEWEST,
     OLDER,
     Hello,
     decode_handshake,
@@ -179,7 +180,7 @@ GREETINGS = {
     "the node itself": Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, "p1", "p1"),
 }
 REASONS = {
-    "other format": "speaks format 1, this node 3",
+    "other format": "speaks format 1, this node 4",
     "other protocol": "runs the protocol 'Raft', this node Paxos",
     "other spec": "another version of Paxos",
     "other receiver": "expected to reach 'a2', but this node is p1",
@@ -488,7 +489,7 @@ def test_an_older_node_is_spoken_to_in_its_own_format(tmp_path: Path) -> None:
             logger=node_logger("a1", "error"),
         ) as host:
             await eventually(lambda: host.statistics.connected["a2"])
-            assert formats == [FORMAT, OLDER]
+            assert formats == [NEWEST, OLDER]
         server.close()
         await server.wait_closed()
 
@@ -522,7 +523,7 @@ def test_a_node_that_is_refused_says_so_once_and_tries_again(tmp_path: Path) -> 
             logger=node_logger("a1", "error", log),
         ) as host:
             await eventually(lambda: len(tries) == 3)
-            assert tries[0] == Hello(FORMAT, "Paxos", PAXOS.SPEC_SHA256, "a1", "a2")
+            assert tries[0] == Hello(NEWEST, "Paxos", PAXOS.SPEC_SHA256, "a1", "a2")
             assert host.statistics.connected["a2"] == 0
         server.close()
         await server.wait_closed()
