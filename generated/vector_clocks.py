@@ -274,13 +274,13 @@ class Node:
 
     ROLE: ClassVar[str] = "Node"
     VARIABLES: ClassVar[Mapping[str, str]] = {"clock": "clock", "log": "log"}
-    __slots__ = ("id", "cluster", "clock", "log", "_lists")
+    __slots__ = ("id", "cluster", "clock", "_log_items", "_log_whole", "_lists")
 
     def __init__(self, id: NodeId, cluster: Cluster, durable: Iterable[Write] = ()) -> None:
         self.id = id
         self.cluster = cluster
         self.clock: dict[NodeId, int] = {}
-        self.log: tuple[Update, ...] = ()
+        self.log = ()
         self._lists = _DurableLists({"log": ()})
         for write in self._lists.restore(durable):
             if write.variable == "clock":
@@ -289,6 +289,21 @@ class Node:
                 self.log = cast(tuple[Update, ...], write.value)
             else:
                 raise ValueError(f"{self.ROLE} has no durable variable {write.variable}")
+
+    _log_items: list[Update]
+    _log_whole: tuple[Update, ...] | None
+
+    @property
+    def log(self) -> tuple[Update, ...]:
+        """The list as a tuple, which is made at most once after each append."""
+        if self._log_whole is None:
+            self._log_whole = tuple(self._log_items)
+        return self._log_whole
+
+    @log.setter
+    def log(self, items: tuple[Update, ...]) -> None:
+        self._log_items = list(items)
+        self._log_whole = items
 
     def step(self, event: Event, answers: Answers = NO_ANSWERS) -> Effects | None:
         """Take one step; None if the event is ignored as things are, and nothing has changed."""
@@ -341,9 +356,10 @@ class Node:
         update = Update(value, _map(self.clock, 0))
         writes: Writes = {}
         effects: Effects = []
-        effects.append(Tell(Deliver(self.id, len(self.log), value)))
-        self._lists.appended(writes, "log", (), self.log, (update,))
-        self.log += (update,)
+        effects.append(Tell(Deliver(self.id, len(self._log_items), value)))
+        self._lists.appended(writes, "log", (), len(self._log_items), (update,))
+        self._log_items += (update,)
+        self._log_whole = None
         self.clock[self.id] = self.clock.get(self.id, 0) + 1
         note(writes, "clock", (self.id,), self.clock[self.id])
         effects += broadcast(self.cluster.node, Post(update))
@@ -374,9 +390,9 @@ class Node:
         known = message.clock
         if not known.get(self.id, 0) >= 0:
             return None
-        if not known.get(self.id, 0) < len(self.log):
+        if not known.get(self.id, 0) < len(self._log_items):
             return None
-        return [Send(sender, Post(_at(self.log, known.get(self.id, 0))))]
+        return [Send(sender, Post(_at(self._log_items, known.get(self.id, 0))))]
 
     # vector_clocks.accord:53  on timeout announce:
     def on_timeout_announce(self, timer: AnnounceTimer) -> Effects | None:
@@ -436,11 +452,11 @@ class _DurableLists:
         writes: Writes,
         variable: str,
         keys: tuple[object, ...],
-        old: tuple[object, ...],
+        length: int,
         more: tuple[object, ...],
     ) -> None:
-        """Note that the list at `keys` grows by `more`."""
-        end = self.first.get((variable, keys), 0) + len(old)
+        """Note that the list at `keys`, which has `length` elements, grows by `more`."""
+        end = self.first.get((variable, keys), 0) + length
         for position, element in enumerate(more, end):
             self.put(writes, variable, keys, position, (element,))
 
@@ -507,7 +523,7 @@ class _DurableLists:
             yield Write(variable, keys, tuple(rows[position][0] for position in positions))
 
 
-def _at(items: tuple[_V, ...], index: int) -> _V:
+def _at(items: tuple[_V, ...] | list[_V], index: int) -> _V:
     """Return `items[index]`. A computed index never counts from the end."""
     if index < 0:
         raise IndexError("negative list index")

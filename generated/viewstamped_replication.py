@@ -724,11 +724,11 @@ class _DurableLists:
         writes: Writes,
         variable: str,
         keys: tuple[object, ...],
-        old: tuple[object, ...],
+        length: int,
         more: tuple[object, ...],
     ) -> None:
-        """Note that the list at `keys` grows by `more`."""
-        end = self.first.get((variable, keys), 0) + len(old)
+        """Note that the list at `keys`, which has `length` elements, grows by `more`."""
+        end = self.first.get((variable, keys), 0) + length
         for position, element in enumerate(more, end):
             self.put(writes, variable, keys, position, (element,))
 
@@ -795,7 +795,7 @@ class _DurableLists:
             yield Write(variable, keys, tuple(rows[position][0] for position in positions))
 
 
-def _at(items: tuple[_V, ...], index: int) -> _V:
+def _at(items: tuple[_V, ...] | list[_V], index: int) -> _V:
     """Return `items[index]`. A computed index never counts from the end."""
     if index < 0:
         raise IndexError("negative list index")

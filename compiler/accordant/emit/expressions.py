@@ -241,7 +241,7 @@ class Expressions:
             case checked.Concat():
                 return _operation("+", self.code(node.left), self.code(node.right))
             case checked.Length():
-                return Code(f"len({self.text(node.list)})")
+                return Code(f"len({self.items(node.list).text})")
             case checked.Element():
                 return self.element(node)
             case checked.Slice():
@@ -367,7 +367,7 @@ class Expressions:
 
     def element(self, node: checked.Element) -> Code:
         """Return an element of a list; only a literal index may count from the end."""
-        items, index = self.code(node.list), node.index
+        items, index = self.items(node.list), node.index
         if node.from_end:
             return Code(f"{items.atom}[-{node.from_end}]")
         if isinstance(index, checked.IntValue) and index.value >= 0:
@@ -379,7 +379,14 @@ class Expressions:
         start, stop = ("" if at is None else self.operand(at) for at in (node.start, node.stop))
         simple = all(re.fullmatch(r"-?\w*", bound) for bound in (start, stop))
         inside = f"{start}:{stop}" if simple else f"{start} : {stop}".strip()
-        return Code(f"{self.code(node.list).atom}[{inside}]")
+        part = f"{self.items(node.list).atom}[{inside}]"
+        buffered = isinstance(node.list, checked.Read) and self.names.buffer(node.list.variable)
+        return Code(f"tuple({part})" if buffered else part)
+
+    def items(self, node: checked.Expression) -> Code:
+        """Return a list that is only measured, indexed or sliced, and so need not be a tuple."""
+        buffer = self.names.buffer(node.variable) if isinstance(node, checked.Read) else None
+        return self.code(node) if buffer is None else Code(f"self.{buffer.items}")
 
     def content(self, node: checked.Content) -> Code:
         """Return a tested option or union, with a cast where a type checker cannot narrow it."""

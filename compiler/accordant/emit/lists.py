@@ -29,11 +29,11 @@ class _DurableLists:
         writes: Writes,
         variable: str,
         keys: tuple[object, ...],
-        old: tuple[object, ...],
+        length: int,
         more: tuple[object, ...],
     ) -> None:
-        """Note that the list at `keys` grows by `more`."""
-        end = self.first.get((variable, keys), 0) + len(old)
+        """Note that the list at `keys`, which has `length` elements, grows by `more`."""
+        end = self.first.get((variable, keys), 0) + length
         for position, element in enumerate(more, end):
             self.put(writes, variable, keys, position, (element,))
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from accordant.check import checked
-from accordant.check.types import MapType, OpaqueType, OptionType, SetType, Type
+from accordant.check.types import ListType, MapType, OpaqueType, OptionType, SetType, Type
 from accordant.emit import types
 from accordant.emit.effects import durability
 from accordant.emit.expressions import Expressions
@@ -52,6 +52,7 @@ class RoleWriter:
             *self.slots(),
             "",
             *self.constructor(),
+            *(line for variable in self.variables for line in self.list_property(variable)),
         ]
 
     def write(self, events: bool = True) -> list[str]:
@@ -80,7 +81,10 @@ class RoleWriter:
 
     def slots(self) -> list[str]:
         """Return the slots."""
-        attributes = ["id", "cluster", *(attribute for _, attribute in self.attributes())]
+        attributes = ["id", "cluster"]
+        for name, attribute in self.attributes():
+            buffer = self.names.buffers.get((self.role.type.name, name))
+            attributes += [attribute] if buffer is None else [buffer.items, buffer.whole]
         attributes += ["_sets"] if self.sets else []
         attributes += ["_lists"] if self.lists else []
         return wrap(f"__slots__ = ({', '.join(literal(a) for a in attributes)})", 4)
@@ -114,10 +118,37 @@ class RoleWriter:
                 check_opaques(body, self.names, variable.type, name, variable.name)
                 body.add(f"self.{name} = {name}")
                 continue
-            annotation = types.stored(variable.type, self.names)
-            body.add(f"self.{name}: {annotation} = {self.initial(variable, expressions)}")
+            if self.names.buffer(variable) is None:
+                name += f": {types.stored(variable.type, self.names)}"
+            body.add(f"self.{name} = {self.initial(variable, expressions)}")
         self.restore(body)
         return lines + rendered(body, 8)
+
+    def list_property(self, variable: checked.Variable) -> list[str]:
+        """Return the property that presents a list as a tuple, if it is appended to in place."""
+        buffer = self.names.buffer(variable)
+        if buffer is None:
+            return []
+        name = self.names.variable(self.role.type, variable.name)
+        type_, items, whole = types.fixed(variable.type, self.names), buffer.items, buffer.whole
+        assert isinstance(variable.type, ListType)
+        return [
+            "",
+            *wrap(f"{items}: list[{types.fixed(variable.type.element, self.names)}]", 4),
+            *wrap(f"{whole}: {type_} | None", 4),
+            "",
+            "    @property",
+            *wrap(f"def {name}(self) -> {type_}:", 4),
+            '        """The list as a tuple, which is made at most once after each append."""',
+            *wrap(f"if self.{whole} is None:", 8),
+            *wrap(f"self.{whole} = tuple(self.{items})", 12),
+            *wrap(f"return self.{whole}", 8),
+            "",
+            f"    @{name}.setter",
+            *wrap(f"def {name}(self, items: {type_}) -> None:", 4),
+            *wrap(f"self.{items} = list(items)", 8),
+            *wrap(f"self.{whole} = items", 8),
+        ]
 
     def initial(self, variable: checked.Variable, expressions: Expressions) -> str:
         """Return the value that a variable begins with."""

@@ -17,9 +17,18 @@ from accordant.check.types import (
     RoleType,
     Type,
 )
+from accordant.check.walk import all_statements
 from accordant.emit import names
 from accordant.emit.names import Scope
 from accordant.emit.simplify import called, executable
+
+
+@dataclass(frozen=True, slots=True)
+class Buffer:
+    """A list that is appended to in place: its Python list, and the tuple last made of that."""
+
+    items: str
+    whole: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +39,7 @@ class Names:
     nodes, by the role's name; `cluster` the fields of `Cluster`; `members` the
     members of each enum; `fields` the fields of each message, record and so on, by its class;
     `nodes` the attributes and methods of each role class; `cases` the classes of unions' cases.
+    `buffers` has, by role and name, the attributes of each list variable that code appends to.
     """
 
     module: Scope
@@ -39,6 +49,11 @@ class Names:
     fields: dict[str, Scope]
     nodes: dict[str, Scope]
     cases: dict[RecordType, str] = dataclasses.field(default_factory=dict)
+    buffers: dict[tuple[str, str], Buffer] = dataclasses.field(default_factory=dict)
+
+    def buffer(self, variable: checked.Variable) -> Buffer | None:
+        """Return the attributes of a list variable that code appends to; None for any other."""
+        return self.buffers.get((str(variable.role), variable.name))
 
     @property
     def globals(self) -> frozenset[str]:
@@ -195,7 +210,28 @@ def build_names(protocol: checked.Protocol) -> Names:
         for name in (*(f.name for f in functions if f.role), *(p.name for p in procedures)):
             hides = names.identifier(name) in _globals(module)  # in the class's annotations
             nodes[owner].give(("routine", name), f"{name}_" if hides else name)
-    return Names(module, identities, cluster, members, fields, nodes, cases)
+    buffers = {
+        (role.type.name, variable): Buffer(f"_{name}_items", f"_{name}_whole")
+        for role in protocol.roles
+        for variable in _appended(role)
+        # It becomes a property, which would hide a global name in the class's body.
+        if (name := nodes[role.type.name]["variable", variable]) not in _globals(module)
+    }
+    return Names(module, identities, cluster, members, fields, nodes, cases, buffers)
+
+
+def _appended(role: checked.Role) -> set[str]:
+    """Return the names of the list variables that the code of a role appends to."""
+    return {
+        statement.variable.name
+        for handler in role.handlers
+        for statement in all_statements(handler.body)
+        if isinstance(statement, checked.Assign)
+        and not statement.ghost
+        and isinstance(statement.value, checked.Concat)
+        and isinstance(statement.value.left, checked.Read)
+        and statement.value.left.variable == statement.variable
+    }
 
 
 def _name_shared(protocol: checked.Protocol, module: Scope, cluster: Scope) -> None:

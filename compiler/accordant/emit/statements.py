@@ -358,10 +358,15 @@ class Body(Conditions):
         durable = self.durability.keeps(variable)
         if isinstance(value, checked.Concat) and expressions.text(value.left) == old:
             more = expressions.text(value.right)
+            buffer = self.names.buffer(variable)
+            items = old if buffer is None else f"self.{buffer.items}"
             if durable:
-                self.lines.add(f"self._lists.appended({place}, {old}, {more})")
+                self.lines.add(f"self._lists.appended({place}, len({items}), {more})")
             if statement.keys:
                 self.assign(statement)
+            elif buffer is not None:
+                self.lines.add(f"{items} += {more}")
+                self.lines.add(f"self.{buffer.whole} = None")
             else:
                 self.lines.add(f"{old} += {more}")
         elif not durable:

@@ -24,7 +24,7 @@ from accordant.emit.text import literal
 
 HELPERS: Final = {
     "_at": '''\
-def _at(items: tuple[_V, ...], index: int) -> _V:
+def _at(items: tuple[_V, ...] | list[_V], index: int) -> _V:
     """Return `items[index]`. A computed index never counts from the end."""
     if index < 0:
         raise IndexError("negative list index")
