@@ -1,1 +1,8 @@
-"""State machines on the generated Raft: replicated classes, locks, and the core of the store."""
+"""State machines on the generated Raft: replicated classes, locks, and the core of the store.
+
+docs/replicated.md describes the public names. Each is imported on first use.
+"""
+
+from accordant_common.lazy import lazy_exports
+
+__getattr__, __dir__ = lazy_exports(__name__)

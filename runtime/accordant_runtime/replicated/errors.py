@@ -1,0 +1,100 @@
+"""Errors of replicated objects, and the encoding of a method's result or exception."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any, Final
+
+from accordant_common.errors import AccordantError
+
+from accordant_runtime.payloads import PayloadError, decode, encode
+from accordant_runtime.storage.directory import StorageError
+
+_RESULT: Final = b"r"
+_RAISED: Final = b"e"
+
+
+class Unavailable(AccordantError):
+    """A call was not executed, and never will be. It is safe to repeat."""
+
+
+class Uncertain(AccordantError):
+    """A call has no result. It may have been executed, or may still be, at most once."""
+
+
+class RemoteError(AccordantError):
+    """A method raised an exception whose class this process lacks."""
+
+
+class ClassError(AccordantError, TypeError):
+    """A class cannot be replicated."""
+
+
+class LeaseLost(AccordantError):
+    """A lock expired before the end of its `with` block."""
+
+
+class ReplicaError(StorageError):
+    """A replica must stop: its state differs from the others', or its code does not fit the log."""
+
+
+def returned(value: object) -> bytes:
+    """Return the reply for a result."""
+    try:
+        return _RESULT + encode(value, keep_order=True)
+    except PayloadError as error:
+        return raised(PayloadError(f"the method was executed, but its result is lost: {error}"))
+
+
+def raised(error: Exception) -> bytes:
+    """Return the reply for an exception. Parts that are not payloads are replaced or left out."""
+    place, frame = "", error.__traceback__
+    while frame is not None:
+        place, frame = f"{frame.tb_frame.f_code.co_filename}:{frame.tb_lineno}", frame.tb_next
+    kind = type(error)
+    arguments = [one if _is_payload(one) else ascii(one) for one in error.args]
+    fields = {name: one for name, one in vars(error).items() if _is_payload(one)}
+    name = [kind.__module__, kind.__qualname__]
+    place = place.encode(errors="replace").decode()
+    return _RAISED + encode([name, arguments, fields, place], keep_order=True)
+
+
+def _is_payload(value: object) -> bool:
+    try:
+        return bool(encode([[value]]))  # as deep as it will be nested
+    except PayloadError:
+        return False
+
+
+def outcome(reply: bytes) -> Any:
+    """Return the result in a reply, or raise its exception."""
+    if reply[:1] == _RESULT:
+        return decode(reply[1:])
+    (module, name), arguments, fields, place = decode(reply[1:])
+    error = _rebuilt(module, name, arguments)
+    vars(error).update(fields)
+    if place:
+        error.add_note(f"raised in the replicated object, at {place}")
+    raise error
+
+
+def _rebuilt(module: str, name: str, arguments: list[Any]) -> Exception:
+    """Return an exception of a class that is already defined here; nothing is imported."""
+    named = [kind for kind in _descendants(Exception) if kind.__qualname__ == name]
+    # A script's classes are in `__main__` in one process, and may be imported in another.
+    named.reverse()  # the latest definition first
+    for kind in sorted(named, key=lambda kind: kind.__module__ != module):
+        if kind.__module__ == module or "__main__" in (module, kind.__module__):
+            with suppress(Exception):
+                # A class's own `__init__` need not accept its `args`.
+                error = kind(*arguments) if module == "builtins" else kind.__new__(kind, *arguments)
+                error.args = tuple(arguments)
+                return error
+    return RemoteError(f"{module}.{name}: {', '.join(map(str, arguments))}")
+
+
+def _descendants(kind: type[Exception]) -> Iterator[type[Exception]]:
+    yield kind
+    for child in kind.__subclasses__():
+        yield from _descendants(child)

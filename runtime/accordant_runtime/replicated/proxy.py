@@ -1,0 +1,237 @@
+"""`start`: a replica of a user's class inside a program, and the proxy that calls it."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import math
+import threading
+from collections.abc import Callable, Coroutine, Mapping
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from queue import SimpleQueue
+from typing import Any, Final, TypeVar
+
+from accordant_runtime.embedding.endpoint import configuration
+from accordant_runtime.host.application import HostError
+from accordant_runtime.host.config import ClusterConfig, ConfigError, NodeConfig, parse_address
+from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
+from accordant_runtime.host.logs import node_logger
+from accordant_runtime.load import ModuleLike, load
+from accordant_runtime.payloads import PayloadError, encode
+from accordant_runtime.replicated.classes import TIME, versions
+from accordant_runtime.replicated.errors import outcome
+from accordant_runtime.replicated.object_service import Call, ObjectService
+from accordant_runtime.replicated.objects import CALL
+from accordant_runtime.replicated.tuning import Tuning
+
+T = TypeVar("T")
+
+LARGEST_ARGUMENTS: Final = 16 * 1024 * 1024
+_LEVELS: Final = "debug", "info", "warning", "error", "critical"
+
+
+def start(
+    class_: Callable[[], object] | None,
+    node: str,
+    cluster: str | Path | ClusterConfig | Mapping[str, str],
+    data: str | Path,
+    *,
+    timeout: float = 10.0,
+    repair_from: str | None = None,
+    module: ModuleLike = "raft",
+    options: Options = DEFAULT_OPTIONS,
+    tuning: Tuning | None = None,
+    log_level: str = "warning",
+) -> Runner:
+    """Return a context manager that runs one replica, and yields a proxy for the object.
+
+    In `async with` its methods are awaited; in `with` they block, and the node has a thread.
+    `cluster` is a cluster file, or the address of each node. Raises `ClassError`, `ConfigError` and
+    `LoadError`, and `StorageError` on entry.
+    """
+    classes, code = versions(object if class_ is None else class_), load(module)
+    if isinstance(cluster, Mapping):
+        role = next(iter(code.ROLES))
+        nodes = {id: NodeConfig(id, role, parse_address(at, id)) for id, at in cluster.items()}
+        cluster = ClusterConfig(code.PROTOCOL, nodes)
+    config = configuration(cluster, code)
+    if not isinstance(timeout, int | float) or not 0 < timeout < math.inf:
+        raise ConfigError(f"timeout: {timeout!r} is not a positive number of seconds")
+    if log_level not in _LEVELS:
+        raise ConfigError(f"log_level: {log_level!r} is none of {', '.join(_LEVELS)}")
+    if repair_from is not None and repair_from not in config.nodes:
+        raise ConfigError(f"repair_from: no node is called `{repair_from}`")
+    service = ObjectService(classes, replace(tuning or Tuning(), patience=timeout), repair_from)
+    logger = node_logger(node, log_level)
+    host = Host(code, node, config, Path(data), service, options=options, logger=logger)
+    return Runner(host, service)
+
+
+class Runner:
+    """Runs a node and its service, on the caller's event loop or in a thread."""
+
+    def __init__(self, host: Host, service: ObjectService) -> None:
+        self.host = host
+        self.service = service
+        self._started = False
+
+    async def __aenter__(self) -> Any:
+        if self._started:
+            raise HostError(f"{self.host.id} was started already; call `start` again")
+        self._started = True
+        await self.host.start()
+        self._watcher = asyncio.create_task(self._watch())
+        await asyncio.sleep(0)  # a snapshot that does not fit the class is noticed at once
+        if self.host.failed:
+            await self.__aexit__()
+            await self.host.wait()
+        return Proxy(self, blocks=False)
+
+    async def _watch(self) -> None:
+        try:
+            await self.host.wait()
+        except HostError as error:
+            self.service.end(str(error))
+        await self.service.stop()
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.host.stop()
+        await self._watcher
+
+    def __enter__(self) -> Any:
+        opened: concurrent.futures.Future[None] = concurrent.futures.Future()
+        self._closing = asyncio.Event()
+
+        async def serve() -> None:
+            try:
+                async with self:
+                    opened.set_result(None)
+                    await self._closing.wait()
+            except BaseException as error:
+                if opened.done():
+                    raise
+                opened.set_exception(error)
+            if others := asyncio.all_tasks() - {asyncio.current_task()}:
+                await asyncio.wait(others, timeout=1)  # those who wait for locks get their errors
+
+        name = f"accordant replica {self.host.id}"
+        self._thread = threading.Thread(target=lambda: _run(serve()), name=name, daemon=True)
+        self._thread.start()
+        opened.result()
+        return Proxy(self, blocks=True)
+
+    def __exit__(self, *_: object) -> None:
+        self.service.loop.call_soon_threadsafe(self._closing.set)
+        self._thread.join()
+
+    def _command(self, kind: bytes, name: str, arguments: object) -> list[bytes]:
+        if TIME.get(None) is not None:
+            raise RuntimeError("a replicated method cannot use the proxy; call `self` instead")
+        data = b"" if arguments is None else encode(arguments, keep_order=True)
+        if len(data) > LARGEST_ARGUMENTS:
+            raise PayloadError(f"the arguments have {len(data)} bytes; at most {LARGEST_ARGUMENTS}")
+        return [kind, self.service.version, name.encode(), data]
+
+    async def call(self, kind: bytes, name: str, writes: bool, arguments: object) -> Any:
+        """Call a method with `[positional, named]` arguments, or get an attribute with None."""
+        loop = asyncio.get_running_loop()
+        if loop is not self.service.loop:
+            raise RuntimeError("the node runs on another event loop; use `replicated.blocking`")
+        future = loop.create_future()
+
+        def done(reply: object) -> None:
+            if not future.done():  # else the caller was cancelled
+                future.set_result(reply)
+
+        self.service.submit(
+            Call(self._command(kind, name, arguments), writes, done), loop.call_soon
+        )
+        return _outcome(await future)
+
+    def call_blocking(self, kind: bytes, name: str, writes: bool, arguments: object) -> Any:
+        """Like `call`, for any other thread."""
+        command, replies = self._command(kind, name, arguments), SimpleQueue[object]()
+        self._check_thread()
+        self.service.submit(
+            Call(command, writes, replies.put), self.service.loop.call_soon_threadsafe
+        )
+        return _outcome(replies.get())
+
+    def run(self, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
+        """Run a coroutine on the node's event loop, from another thread."""
+        self._check_thread()
+        if self.service.ended is not None:
+            raise HostError(self.service.ended)
+        future = asyncio.run_coroutine_threadsafe(work(), self.service.loop)
+        try:
+            while not concurrent.futures.wait([future], timeout=1).done:
+                if future.cancelled() or not self.service.loop.is_running():
+                    raise HostError(f"{self.host.id} has stopped")
+            return future.result()
+        finally:
+            if self.service.loop.is_running():
+                future.cancel()  # after Ctrl-C
+
+    def _check_thread(self) -> None:
+        if asyncio._get_running_loop() is self.service.loop:
+            raise RuntimeError("a blocking call would stall the node's event loop; use await")
+
+
+def _outcome(reply: Any) -> Any:
+    if isinstance(reply, Exception):
+        raise reply
+    return outcome(reply)
+
+
+def _run(work: Coroutine[Any, Any, None]) -> None:
+    try:
+        import uvloop
+    except ImportError:
+        asyncio.run(work)
+    else:
+        uvloop.run(work)
+
+
+class Proxy:
+    """Has the public methods and attributes of the object, and no others."""
+
+    def __init__(self, runner: Runner, blocks: bool) -> None:
+        class_ = runner.service.classes[max(runner.service.classes)]
+        call = runner.call_blocking if blocks else runner.call
+        vars(self).update(_runner=runner, _blocks=blocks, _class=class_, _call=call)
+        for name in class_.reads | class_.writes:
+            vars(self)[name] = _method(partial(call, CALL, name, name in class_.writes))
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_") or name not in self._class.values:
+            raise AttributeError(f"the replicated object has no public attribute `{name}`")
+        return self._call(CALL, name, False, None)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        raise AttributeError(f"cannot assign `{name}`: only its methods change a replicated object")
+
+    def __repr__(self) -> str:
+        return f"<replicated {self._class.name} on {self._runner.host.id}>"
+
+
+def _method(call: Callable[[object], Any]) -> Callable[..., Any]:
+    return lambda *positional, **named: call([list(positional), named])
+
+
+def runner_of(proxy: object) -> tuple[Runner, bool]:
+    """Return what runs a proxy's node, and whether the proxy blocks."""
+    if not isinstance(proxy, Proxy):
+        raise TypeError(f"expected what `with replicated.start(…)` yields, not {proxy!r}")
+    return proxy._runner, proxy._blocks
+
+
+def blocking(proxy: object) -> Any:
+    """Return a proxy for the same object whose methods block, for other threads."""
+    return Proxy(runner_of(proxy)[0], blocks=True)
+
+
+def host(proxy: object) -> Host:
+    """Return the node behind a proxy."""
+    return runner_of(proxy)[0].host
