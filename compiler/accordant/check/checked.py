@@ -1365,6 +1365,9 @@ class Handler(Placed, frozen=True):
     `on_request_propose`, `on_start`; where a role has several for one event, the state's name
     or else a number is added. `state` is the state it stands in, or None for any state.
     A message that several handlers accept goes to the first of them, in source order.
+
+    Only compositions of versions set `when`. A `restart` happens at a node that is up or down, and
+    begins with a crash. With `always` the node takes no part, so its phase does not matter.
     """
 
     name: str
@@ -1374,6 +1377,7 @@ class Handler(Placed, frozen=True):
     body: tuple[Statement, ...]
     doc: str | None
     span: Span
+    when: Literal["up", "restart", "always"] = "up"
 
 
 class State(Placed, frozen=True):

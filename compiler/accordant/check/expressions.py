@@ -246,6 +246,8 @@ class Expressions(Surroundings):
         if name in self.symbols.ghosts:
             self.symbols.declarations.note(node.name)
             return access.read(self, None, self.symbols.ghosts[name], node.span)
+        if self.symbols.earlier and isinstance(hint, EnumType) and name in hint.members:
+            return checked.EnumValue(hint, name, node.span)  # perhaps of the other version
         if name in self.symbols.declarations.members:
             return self._member(tree.CallExpression(node.name, (), node.span), hint)
         uses.want(node.name, hint)

@@ -328,6 +328,8 @@ def _in_state(place: Surroundings, node: tree.IsExpression, name: tree.Name) -> 
         and subject.type.name in place.symbols.declarations.byzantine
     ):
         return _is_faulty(place, node, subject, name.text)
+    if name.text == "upgraded" and (flag := place.symbols.upgraded) is not None:
+        return checked.Read(subject, place.symbols.variables[subject.type.name][flag], node.span)
     state = place.symbols.state(subject.type, name)
     if state is None:
         return failure_of_type(node.span)

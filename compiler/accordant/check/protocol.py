@@ -7,7 +7,7 @@ So a spec is checked twice: first to see who sends what to whom, then for good.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Literal, cast
 
 from msgspec.structs import replace
@@ -116,6 +116,29 @@ def uses_in(fragment: tree.Protocol, source: Source, known: Declarations) -> Use
     return check.declarations.uses
 
 
+def vocabulary(
+    protocol: tree.Protocol, known: checked.Protocol
+) -> tuple[Symbols, Callable[[tree.PropertyDeclaration], checked.Property]]:
+    """Return the symbols of a checked spec, and a function that checks one more property.
+
+    Types, functions and definitions are those of `protocol`; all else is taken from `known`.
+    """
+    check = _ProtocolCheck(protocol, known.source, Traffic())
+    symbols = check.symbols
+    symbols.messages = {one.name: one for one in known.messages}
+    symbols.requests = {one.name: one for one in known.requests}
+    symbols.outputs = {one.name: one for one in known.outputs}
+    symbols.questions = {one.name: one for one in known.questions}
+    symbols.constants = {one.name: one for one in known.constants}
+    symbols.ghosts = {one.name: one for one in (*known.constants, *known.ghosts) if not one.arity}
+    symbols.claims = list(known.linearizables)
+    for role in (*known.roles, *known.objects):
+        symbols.variables[role.type.name] = {one.name: one for one in role.variables}
+        symbols.timers[role.type.name] = {one.name: one for one in role.timers}
+        symbols.states[role.type.name] = {one.name: one for one in role.states}
+    return symbols, check.claim
+
+
 def _is_empty_map(value: tree.Expression | None, type_: Type) -> bool:
     """Whether an initial value is `{}` for a whole map, and not for each of its entries."""
     entry = type_
@@ -148,6 +171,10 @@ class _ProtocolCheck:
         self.symbols.default = self._defaults.of_field
         self._definitions: dict[str, checked.Definition | None] = {}
         self._open: list[str] = []  # definitions whose bodies are being checked
+
+    def claim(self, declaration: tree.PropertyDeclaration) -> checked.Property:
+        """Check a property that need not be one of the spec's."""
+        return self._property(declaration)
 
     def run(self) -> checked.Protocol:
         """Check everything; the result means something only if no error was recorded."""

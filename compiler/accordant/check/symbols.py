@@ -14,6 +14,7 @@ from itertools import count
 from accordant.check import checked
 from accordant.check.bindings import Scope
 from accordant.check.declarations import Declarations, Routine, kind_of
+from accordant.check.mode import Mode
 from accordant.check.resolve import Types
 from accordant.check.suggestions import suggest_or_list
 from accordant.check.traffic import Traffic
@@ -56,6 +57,9 @@ class Symbols:
         [Routine, RoleType | None, Span], checked.Function | checked.Procedure | None
     ] = field(default=lambda _declaration, _role, _use: None)
     default: Callable[[tree.Parameter], checked.Expression | None] = field(default=lambda _: None)
+    # In a migration, what `old(e)` means; in an `upgrade invariant`, the variable for `upgraded`.
+    earlier: Callable[[Scope, Mode, tree.Expression], checked.Expression] | None = None
+    upgraded: str | None = None
     numbers: count[int] = field(default_factory=lambda: count(1))
     warnings: dict[str, Diagnostic] = field(default_factory=dict)
     _known_everywhere: dict[str, tuple[Span, str]] | None = None

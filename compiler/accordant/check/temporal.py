@@ -15,6 +15,8 @@ from accordant.syntax import tree
 
 def old(place: Surroundings, argument: tree.Expression, span: Span) -> checked.Expression:
     """Return an expression that reads the state before a step."""
+    if place.symbols.earlier is not None:
+        return place.symbols.earlier(place.scope, place.mode, argument)
     if not place.steps:
         return place.error(
             Code.BAD_TEMPORAL,

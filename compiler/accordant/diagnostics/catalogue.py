@@ -84,6 +84,8 @@ class Code(Enum):
     BAD_CLOCKS = "E329"
     BAD_OBJECT = "E330"
     BAD_LINEARIZATION = "E331"
+    BAD_MIGRATION = "E332"
+    INCOMPATIBLE_VERSIONS = "E333"
     # Quorums and assumptions.
     NOT_LINEAR = "E401"
     BAD_THRESHOLD = "E402"
@@ -106,3 +108,4 @@ class Code(Enum):
     AMBIGUOUS_ARGUMENT = "W106"
     LITERAL_AS_NAME = "W107"
     LONG_RANGE = "W108"
+    DROPPED_STATE = "W109"

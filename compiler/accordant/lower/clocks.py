@@ -181,7 +181,7 @@ def _timed(
             guard, effects = conjunction((due, guard)), (firing(timer.name, fields), *effects)
         formals = _formals(symbol, names)
         row = Apply(symbol, formals)
-        if isinstance(trigger, Crashed):
+        if isinstance(trigger, Crashed) or action.loses_timers:
             value = conjunction((row, negation(equal(formals[0], node))))
         else:
             value = deadline_after(

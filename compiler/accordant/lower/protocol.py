@@ -77,6 +77,7 @@ from accordant.model.term import (
     BOOL,
     FALSE,
     TRUE,
+    Apply,
     Element,
     Sort,
     Symbol,
@@ -85,6 +86,7 @@ from accordant.model.term import (
     conjunction,
     equal,
     free_among,
+    negation,
 )
 
 
@@ -245,7 +247,10 @@ def _lowered(
         present = scope.now[role.type.name, "state"]
         assert isinstance(present, Scalar)
         scope.require(equal(present.term, Element(handler.state, present.term.sort)), handler.span)
-    _enter_phase(scope, handler.event)
+    if handler.when == "up":
+        _enter_phase(scope, handler.event)
+    elif handler.when == "restart":
+        _crash(scope, role, up=False)
     if handler.guard is not None:
         scope.when(handler.guard)
     scope.run(handler.body, TRUE)
@@ -274,6 +279,9 @@ def _lowered(
         restarts=tuple(scope.effects.restarts(_timers(storage, role))),
         effects=tuple(scope.effects.lowered()),
     )
+    if handler.when == "restart":
+        disarmed = tuple(_disarmed(timer, node) for timer in _timers(storage, role))
+        action = replace(action, arming=disarmed, loses_timers=True)
     raising = list(raising_actions(action, scope.raising))
     for formula in (
         *(one.guard for one in (action, *raising)),
@@ -357,20 +365,7 @@ def _crash_action(
     names = Names()
     node = names.fresh("self", Sort(role.type.name))
     scope = HandlerScope(storage, names, role.type.name, node)
-    for variable in role.variables:
-        if variable.kind == "volatile" and not role.stops:
-            place = (role.type.name, variable.name)
-            scope.now[place] = initial_value(storage, variable, names, node)
-    if role.states and not role.state_durable and not role.stops:
-        assert role.initial_state is not None
-        scope.now[role.type.name, "state"] = _state_value(role.type.name, role.initial_state)
-    phase = (role.type.name, "phase")
-    if phase in scope.now:
-        present = scope.now[phase]
-        assert isinstance(present, Scalar)
-        scope.guard.append(equal(present.term, Element("Up", present.term.sort)))
-        if role.stops or _handles(role, checked.RecoverEvent):
-            scope.now[phase] = Scalar(Element("Down", present.term.sort))
+    _crash(scope, role, up=True)
     updates = tuple(scope.updates())
     loses_deadlines = protocol.clocks is not None and role.timers
     if not (updates or loses_deadlines or _crashes_in_a_scenario(protocol, role)):
@@ -389,6 +384,31 @@ def _crash_action(
         assertions=(),
         span=role.span,
     )
+
+
+def _crash(scope: HandlerScope, role: checked.Role, *, up: bool) -> None:
+    """Crash the node, which has started; unless it has to be `up`, it may be down already."""
+    for variable in role.variables:
+        if variable.kind == "volatile" and not role.stops:
+            place = (role.type.name, variable.name)
+            scope.now[place] = initial_value(scope.storage, variable, scope.names, scope.stepping)
+    if role.states and not role.state_durable and not role.stops:
+        assert role.initial_state is not None
+        scope.now[role.type.name, "state"] = _state_value(role.type.name, role.initial_state)
+    phase = (role.type.name, "phase")
+    if phase in scope.now:
+        present = scope.now[phase]
+        assert isinstance(present, Scalar)
+        there = equal(present.term, Element("Up" if up else "Fresh", present.term.sort))
+        scope.guard.append(there if up else negation(there))
+        if role.stops or _handles(role, checked.RecoverEvent):
+            scope.now[phase] = Scalar(Element("Down", present.term.sort))
+
+
+def _disarmed(timer: system.TimerLayout, node: Var) -> Update:
+    columns = tuple(Var(f"column {n}", sort) for n, sort in enumerate(timer.armed.arguments))
+    others = negation(equal(columns[0], node))
+    return Update(timer.armed, columns, conjunction((Apply(timer.armed, columns), others)))
 
 
 def _crashes_in_a_scenario(protocol: checked.Protocol, role: checked.Role) -> bool:

@@ -303,6 +303,7 @@ class Action(Placed, frozen=True):
     restarts: tuple[Update, ...] = ()
     effects: tuple[Effect, ...] = ()
     raises: bool = False
+    loses_timers: bool = False  # as a crash does
 
     @property
     def changed(self) -> frozenset[Symbol]:

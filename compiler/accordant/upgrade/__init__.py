@@ -1,0 +1,27 @@
+"""Versions of a spec, composed into one protocol in which nodes upgrade."""
+
+from accordant.upgrade.composition import Composed, compose, migrations
+from accordant.upgrade.result import (
+    Direction,
+    Incompatible,
+    Lemma,
+    Migrations,
+    Mode,
+    Move,
+    Step,
+    Version,
+)
+
+__all__ = [
+    "Composed",
+    "Direction",
+    "Incompatible",
+    "Lemma",
+    "Migrations",
+    "Mode",
+    "Move",
+    "Step",
+    "Version",
+    "compose",
+    "migrations",
+]

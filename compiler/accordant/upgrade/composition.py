@@ -1,0 +1,240 @@
+"""The composition of versions: one protocol in which each node runs one of them, and upgrades.
+
+Why it is sound: every run of a real cluster is an execution of the composed model.
+
+- *Steps.* A node's flag says which version it runs. A handler of one version is guarded by the flag,
+  and is that version's handler up to renaming. Two handlers are merged only if they are equal after
+  renaming, or differ in ghost code alone. So the enabled handlers of a node are its version's.
+- *Values.* Filling in added fields with their defaults embeds old values among new ones, and old
+  code constructs, ranges over and is asked for embedded values only. A message is recorded once,
+  with the fields of both versions. Its sender fills in the receiver's defaults, and an old receiver
+  first drops unknown fields and tests that it can represent the rest, as the runtime does. A
+  message that no handler accepts is consumed like any other.
+- *Upgrades.* The upgrade step does what a restart does: the crash, the migration, and then
+  `on recover` as a step of its own. Every variable of the version that the node enters is kept,
+  assigned, or reset. A node that first starts in the new version has the flag from the beginning.
+- *Stops.* After the stop no old node takes a step, and before it no new one does. A message on
+  lossy links does not survive the stop, so its history may be forgotten; durable links keep theirs.
+- *Assumptions.* Those on parameters and constants are both versions', since the cluster has to meet
+  both. Whatever else differs in what is assumed is refused: see `conflicts`.
+
+What is proved is the new version's safety, read through `views`, and all assertions.
+
+Why a stop can reuse the proofs of both versions. Before the stop, the old variables take the steps
+of the old model, so its invariants hold. After it, the state as the views show it takes the steps of
+the new model, and an upgrade leaves it unchanged. So it is enough that the stop establishes the new
+invariants, and that the upgrades preserve them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from dataclasses import replace as changed
+from itertools import count
+
+from msgspec.structs import replace
+
+from accordant.check import checked
+from accordant.check.finiteness import check_finiteness, uses_integers
+from accordant.diagnostics import Diagnostics, Source
+from accordant.errors import InternalError
+from accordant.frontend import Compiled
+from accordant.lower.protocol import lower
+from accordant.model.system import Model, Requested
+from accordant.model.validate import validate
+from accordant.syntax import parse, tree
+from accordant.upgrade import terms, texts
+from accordant.upgrade.extension import top_level_names
+from accordant.upgrade.gates import gated
+from accordant.upgrade.joining import Joined, Joining
+from accordant.upgrade.pairing import variables_of
+from accordant.upgrade.programs import EVERY_KEY
+from accordant.upgrade.result import (
+    Direction,
+    Incompatible,
+    Lemma,
+    Migrations,
+    Mode,
+    Move,
+    Step,
+    Version,
+)
+from accordant.upgrade.texts import Spec
+from accordant.upgrade.translation import UNIQUE
+
+
+@dataclass(frozen=True, slots=True)
+class Composed(Compiled):
+    """Versions as one spec. Its properties are the new version's safety and `upgrade invariant`s.
+
+    `versions` are oldest first, with one of `steps` between each two. `notes` say what gets lost
+    between them. `lemmas` and `facts` are candidates for `extended`. If it `reuses_proofs`, and both
+    versions are proved, only the `upgrade_actions` need to preserve the lemmas. `whole` is what was
+    lowered: `protocol`, and the assignments that code can't make.
+    """
+
+    versions: tuple[Version, ...]
+    steps: tuple[Step, ...]
+    notes: tuple[str, ...]
+    lemmas: tuple[Lemma, ...]
+    facts: tuple[Lemma, ...]
+    reuses_proofs: bool
+    whole: checked.Protocol
+
+    @property
+    def upgrade_actions(self) -> tuple[str, ...]:
+        """The names of the actions that stop the cluster, upgrade a node or roll it back."""
+        requests = {name for s in self.steps for name in (s.upgrade, s.rollback, s.stop)}
+        return tuple(
+            action.name
+            for action in self.model.actions
+            if isinstance(action.trigger, Requested) and action.trigger.request in requests
+        )
+
+    def extended(self, lemmas: Iterable[Lemma] = (), text: str = "") -> Composed:
+        """Return the composition with more facts and invariants.
+
+        `text` has declarations like those of `upgrade invariant`. Raises `SpecError` if it is wrong.
+        """
+        whole, given = self.whole, [lemma.property for lemma in lemmas]
+        if text.strip():
+            diagnostics = Diagnostics()
+            parsed = parse(Source("the added invariants", f"protocol Added\n{text}\n"), diagnostics)
+            diagnostics.raise_errors()
+            assert parsed is not None
+            declared = [d for d in parsed.declarations if isinstance(d, tree.PropertyDeclaration)]
+            new, flag = Spec.of(self.versions[-1].compiled).tree, self.steps[-1].flag
+            given += texts.invariants(
+                (*declared, *parsed.upgrade_invariants), new, whole, flag, count(2 * UNIQUE)
+            )
+        found = {claim.name: claim for claim in (*whole.facts, *whole.properties)}
+        for claim in given:
+            name = terms.fresh(claim.name, found)
+            found[name] = replace(claim, name=name)
+        whole = replace(
+            whole,
+            facts=tuple(claim for claim in found.values() if claim.kind == "fact"),
+            properties=tuple(claim for claim in found.values() if claim.kind != "fact"),
+        )
+        whole = replace(whole, integers=whole.integers or uses_integers(whole))
+        model = _lowered(whole, self.steps, self.versions)
+        return changed(self, protocol=_as_code(whole), model=model, whole=whole)
+
+
+def compose(
+    old: Sequence[Compiled], new: Compiled, mode: Mode, earlier: Sequence[Mode] = ()
+) -> Composed:
+    """Return the system in which nodes go from the `old` versions, oldest first, to the `new` one.
+
+    `mode` is that of the last step, and `earlier` are those of the others: by default a stop before
+    a stop, and else rolling. Raises `Incompatible` if there is no such system, and `SpecError` for
+    errors in migrations and upgrade invariants.
+    """
+    compiled = (*old, new)
+    modes: Sequence[Mode] = earlier or ["stop" if mode == "stop" else "rolling"] * (len(old) - 1)
+    taken = {name for one in compiled for name in top_level_names(one.protocol)}
+    taken.update(name for one in compiled for _, name in variables_of(one.protocol))
+    numbers, joined = count(UNIQUE), Joined.of(Spec.of(old[0]))
+    for index, (one, how) in enumerate(zip(compiled[1:], (*modes, mode), strict=True), 1):
+        suffix = f"_{index}" if index < len(old) else ""
+        joined = Joining(joined, Spec.of(one), how, numbers, taken, suffix).joined()
+    whole = joined.protocol
+    _check_written(whole, len([p for p in new.protocol.properties if p.kind == "safety"]))
+    versions = tuple(Version(*pair) for pair in zip(compiled, joined.names, strict=True))
+    return Composed(
+        new.source,
+        _as_code(whole),
+        _lowered(whole, joined.steps, versions),
+        joined.warnings,
+        versions,
+        joined.steps,
+        joined.notes,
+        _named_apart(joined.lemmas, whole),
+        joined.facts,
+        joined.reuses_proofs,
+        whole,
+    )
+
+
+def migrations(old: Compiled, new: Compiled) -> Migrations:
+    """Return how stored state is converted between two versions, even if they can't be composed.
+
+    Raises `SpecError` for errors in a migration, and for state that needs one and has none.
+    """
+    joining = Joining(Joined.of(Spec.of(old)), Spec.of(new), "rollback", count(UNIQUE))
+    step, programs = joining.step, joining.programs
+    moves: dict[Direction, dict[str, Move]] = {}
+    own: dict[str, list[checked.Handler]] = {}
+    requests = []
+    names: dict[Direction, str] = {"upgrade": step.upgrade, "rollback": step.rollback or ""}
+    for direction, name in names.items():
+        try:
+            moves[direction] = {
+                r.type.name: programs.move(direction, r.type.name, name) for r in joining.both
+            }
+        except Incompatible:
+            continue
+        roles = [role for role in joining.both if moves[direction][role.type.name].request]
+        requests += [joining.request(name, roles)] if roles else []
+        for role in roles:
+            body = programs.written[direction, role.type.name]
+            own.setdefault(role.type.name, []).append(
+                joining.handler(requests[-1], role, direction, body)
+            )
+    if not own:
+        return Migrations(moves, None)
+    protocol = joining.skeleton(own)
+    roles_ = tuple(
+        replace(
+            r,
+            timers=(),
+            variables=tuple(v for v in r.variables if v.name not in (step.flag, step.born)),
+        )
+        for r in protocol.roles
+    )
+    protocol = replace(protocol, requests=tuple(requests), roles=roles_)
+    return Migrations(moves, replace(protocol, integers=uses_integers(protocol)))
+
+
+def _named_apart(lemmas: Sequence[Lemma], protocol: checked.Protocol) -> tuple[Lemma, ...]:
+    taken = {claim.name for claim in (*protocol.properties, *protocol.facts)}
+    found = []
+    for lemma in lemmas:
+        taken.add(name := terms.fresh(lemma.property.name, taken))
+        found.append(changed(lemma, property=replace(lemma.property, name=name)))
+    return tuple(found)
+
+
+def _check_written(whole: checked.Protocol, safety: int) -> None:
+    """Check the quantifiers of the upgrade invariants, which follow the `safety` properties."""
+    diagnostics = Diagnostics()
+    if whole.properties[safety:]:
+        check_finiteness(
+            replace(_as_code(whole), properties=whole.properties[safety:]), diagnostics
+        )
+    diagnostics.raise_errors()
+
+
+def _as_code(whole: checked.Protocol) -> checked.Protocol:
+    """Return a protocol without the statements of rollbacks that go through all keys of a map."""
+
+    def is_code(part: checked.Statement) -> bool:
+        return not any(
+            isinstance(one, checked.Binding) and one.name == EVERY_KEY for one in checked.walk(part)
+        )
+
+    def code(handler: checked.Handler) -> checked.Handler:
+        return replace(handler, body=tuple(filter(is_code, handler.body)))
+
+    return replace(
+        whole, roles=tuple(replace(r, handlers=tuple(map(code, r.handlers))) for r in whole.roles)
+    )
+
+
+def _lowered(whole: checked.Protocol, steps: Sequence[Step], versions: Sequence[Version]) -> Model:
+    known = {name for v in versions[:-1] for key, name in v.names.items() if key[0] == "message"}
+    model = gated(lower(whole), steps, known)
+    if flaws := validate(model):
+        raise InternalError("the composed model is not well formed: " + "; ".join(flaws))
+    return model

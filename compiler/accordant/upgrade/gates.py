@@ -1,0 +1,50 @@
+"""A full stop, as guards on the finished model: before it only old nodes run, then only new ones.
+
+These are no guards of handlers, since a node that does not run must not consume a message either.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from msgspec.structs import replace
+
+from accordant.model.layout import RoleLayout, StoredLeaf
+from accordant.model.system import Action, Forged, Model, Requested, Ticked
+from accordant.model.term import TRUE, Apply, Term, conjunction, equivalence, negation
+from accordant.upgrade.result import Step
+
+
+def gated(model: Model, steps: Sequence[Step], old_messages: Collection[str]) -> Model:
+    """Return the model with the stops among `steps`. Earlier versions have the `old_messages`."""
+    roles = {role.name: role for role in model.roles}
+
+    def gate(action: Action, index: int, step: Step) -> Term:
+        trigger = action.trigger
+        if step.stopped is None or isinstance(trigger, Ticked):
+            return TRUE
+        stopped = _value(model.ghosts, step.stopped)
+        if isinstance(trigger, Forged):
+            return TRUE if trigger.message in old_messages else stopped
+        request = trigger.request if isinstance(trigger, Requested) else ""
+        if request == step.stop:
+            return negation(stopped)
+        if request == step.upgrade or any(request == later.stop for later in steps[index:]):
+            return stopped
+        if any(request in (earlier.upgrade, earlier.stop) for earlier in steps[:index]):
+            return TRUE  # a node catches up while it is stopped
+        return equivalence(_value(roles[action.role], step.flag, action.node), stopped)
+
+    if not any(step.stopped for step in steps):
+        return model
+    actions = (
+        replace(a, guard=conjunction((*(gate(a, *one) for one in enumerate(steps)), a.guard)))
+        for a in model.actions
+    )
+    return replace(model, actions=tuple(actions))
+
+
+def _value(layout: RoleLayout, name: str, *node: Term) -> Term:
+    (stored,) = (variable.stored for variable in layout.variables if variable.name == name)
+    assert isinstance(stored, StoredLeaf)
+    return Apply(stored.symbol, node)

@@ -1,0 +1,487 @@
+"""One step of a composition: an old protocol, which may be composed itself, joined with a new one."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from dataclasses import replace as changed
+from itertools import count
+from typing import Literal
+
+from msgspec.structs import replace
+
+from accordant.check import checked, types
+from accordant.check.checked import Expression
+from accordant.check.finiteness import uses_integers
+from accordant.diagnostics import Diagnostic
+from accordant.emit.effects import durability
+from accordant.upgrade import handlers, lemmas, terms, texts
+from accordant.upgrade.conflicts import conflicts
+from accordant.upgrade.pairing import Pairing, state_variable, variables_of
+from accordant.upgrade.programs import Programs
+from accordant.upgrade.result import Incompatible, Key, Kind, Lemma, Mode, Step
+from accordant.upgrade.texts import Block, Spec
+from accordant.upgrade.translation import Translation, owner_of
+from accordant.upgrade.views import View, viewed
+
+_KINDS: dict[type, Kind] = {
+    checked.Message: "message",
+    checked.Request: "request",
+    checked.Output: "output",
+    checked.Question: "question",
+    checked.Timer: "timer",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Joined:
+    """Versions that are composed so far. `embed` translates the `last` of them into `protocol`."""
+
+    protocol: checked.Protocol
+    last: Spec
+    names: tuple[dict[Key, str], ...]
+    embed: Translation = field(default_factory=Translation)
+    steps: tuple[Step, ...] = ()
+    views: tuple[View, ...] = ()
+    lemmas: tuple[Lemma, ...] = ()
+    facts: tuple[Lemma, ...] = ()
+    notes: tuple[str, ...] = ()
+    warnings: tuple[Diagnostic, ...] = ()
+    reuses_proofs: bool = False
+
+    @staticmethod
+    def of(spec: Spec) -> Joined:
+        """Return one version alone."""
+        return Joined(spec.protocol, spec, (own_names(spec.protocol),))
+
+
+def own_names(protocol: checked.Protocol) -> dict[Key, str]:
+    """Return the declarations of a protocol, each with its own name."""
+    p = protocol
+    signatures = (*p.messages, *p.requests, *p.outputs, *p.questions)
+    keys: list[Key] = [("variable", *place) for place in variables_of(p)]
+    keys += [
+        ("type", "", t.name) for t in (*p.enums, *p.opaques, *p.ordereds, *p.records, *p.unions)
+    ]
+    keys += [("type", "", quorum.type.name) for quorum in p.quorums]
+    keys += [(_KINDS[type(one)], "", one.name) for one in signatures]
+    for role in p.roles:
+        keys += [("timer", role.type.name, timer.name) for timer in role.timers]
+        keys += [("handler", role.type.name, handler.name) for handler in role.handlers]
+    return {key: key[2] for key in keys}
+
+
+class Joining:
+    """Composes `old` with the next version. `suffix` ends the names that it adds.
+
+    Creating it checks the migrations; `joined` does the rest.
+    """
+
+    def __init__(
+        self,
+        old: Joined,
+        new: Spec,
+        mode: Mode,
+        numbers: count[int],
+        taken: Collection[str] = (),
+        suffix: str = "",
+    ) -> None:
+        self._old, self._new, self._numbers = old, new, numbers
+        before, stop = old.protocol, mode == "stop"
+        pairing = self.pairing = Pairing(
+            before, old.last.protocol, new.protocol, taken, numbers, stop
+        )
+        pairing.from_old.lost = _lost_claims(old.last.protocol, new.protocol)
+        self.programs = Programs(pairing, old.last, new, old.embed, numbers, mode == "rollback")
+
+        def name(word: str, used: bool = True) -> str | None:
+            return pairing.claim_name(word + suffix) if used else None
+
+        flag, born, upgrade = (
+            pairing.claim_name(w + suffix) for w in ("upgraded", "starts_upgraded", "Upgrade")
+        )
+        rollback = name("Rollback", mode == "rollback")
+        self.step = Step(
+            mode, flag, born, upgrade, rollback, name("Stop", stop), name("stopped", stop)
+        )
+        self._olds = {role.type.name: role for role in before.roles}
+        self._news = {role.type.name: role for role in new.protocol.roles}
+        self.both = tuple(role for role in new.protocol.roles if role.type.name in self._olds)
+        self._roles = self._news | {n: r for n, r in self._olds.items() if n not in self._news}
+        self._flags = {name: self._flag(role) for name, role in self._roles.items()}
+        self._renamed: dict[Key, str] = {}
+
+    # --- variables ---
+
+    def _born(self, role: checked.Role) -> checked.Variable:
+        return checked.Variable(
+            role.type, self.step.born, types.BOOL, "const", None, None, role.span
+        )
+
+    def _flag(self, role: checked.Role) -> checked.Variable:
+        span, name = role.span, role.type.name
+        initial: Expression = checked.BoolValue(name in self._news, span)
+        if name in self._olds and name in self._news:
+            initial = checked.Read(checked.SelfNode(role.type, span), self._born(role), span)
+        return checked.Variable(
+            role.type, self.step.flag, types.BOOL, "durable", initial, None, span
+        )
+
+    def _upgraded(self, node: Expression) -> Expression:
+        return checked.Read(node, self._flags[str(node.type)], node.span)
+
+    def _variables(self, role: checked.Role) -> Iterator[checked.Variable]:
+        name = role.type.name
+        flag, earlier = self._flags[name], {step.flag for step in self._old.steps}
+        if name in self._olds and name in self._news:
+            yield self._born(role)
+        yield flag
+        for (owner, _), variable in self.pairing.variables.items():
+            if owner == name and variable.name in earlier:  # a later version is past these too
+                either = (terms.initial_of(variable), terms.initial_of(flag))
+                variable = replace(variable, initial=terms.any_of(either, flag.span))
+            if owner == name:
+                yield variable
+        if name not in self._olds:
+            yield from (replace(flag, name=step.flag) for step in self._old.steps)
+
+    def _stopped(self, step: Step) -> checked.Variable:
+        assert step.stopped is not None
+        return checked.Variable(
+            None, step.stopped, types.BOOL, "ghost", None, None, self._new.protocol.span
+        )
+
+    def _after_stops(self, claim: checked.Property, steps: Iterable[Step]) -> checked.Property:
+        old, span = lemmas.is_step_property(claim), claim.span
+        reads = (checked.Read(None, self._stopped(s), span, old) for s in steps if s.stopped)
+        return replace(claim, body=terms.implies(terms.all_of(reads, span), claim.body))
+
+    # --- the protocol ---
+
+    def request(self, name: str, roles: Sequence[checked.Role]) -> checked.Request:
+        """Return a request that the composition adds."""
+        span = roles[0].span if roles else self._new.protocol.span
+        return checked.Request(name, (), tuple(role.type for role in roles), None, span)
+
+    def handler(
+        self, request: checked.Request, role: checked.Role, word: str, body: Block
+    ) -> checked.Handler:
+        """Return the handler of such a request, with the place of the spec's own `on word`."""
+        own = role.type.name if word != "stop" else None
+        kind = "rollback" if word == "rollback" else "upgrade"
+        written = (m.span for m in self._new.tree.migrations if (m.kind, m.role) == (kind, own))
+        first_line = changed(
+            role.span,
+            end_line=role.span.line,
+            end_column=len(role.span.source.line(role.span.line)) + 1,
+        )
+        event = checked.RequestEvent(request, ())
+        return checked.Handler(
+            request.name.lower(), event, None, None, body, None, next(written, first_line)
+        )
+
+    def skeleton(self, own: dict[str, list[checked.Handler]]) -> checked.Protocol:
+        """Return the composition's types, constants and roles, with the given handlers."""
+        pairing, old, new = self.pairing, self._old.protocol, self._new.protocol
+        named = [*new.enums, *new.opaques, *new.ordereds, *new.records, *new.unions]
+        named = list(dict.fromkeys((*named, *pairing.extension.images.values(), *pairing.enums)))  # type: ignore[arg-type]
+        quorums = {
+            quorum.type: quorum for quorum in (*pairing.from_old.of(old.quorums), *new.quorums)
+        }
+        parameters = {parameter.name: parameter for parameter in new.parameters}
+        for before in old.parameters:
+            after = parameters.setdefault(before.name, before)
+            if before.assumption not in (None, after.assumption):
+                both = terms.all_of((after.assumption, before.assumption), after.span)
+                parameters[before.name] = replace(after, assumption=both)
+        shared = [variable for (role, _), variable in pairing.variables.items() if not role]
+        roles = tuple(
+            replace(
+                role,
+                variables=tuple(self._variables(role)),
+                timers=tuple(
+                    timer for (owner, _), timer in pairing.timers.items() if owner == name
+                ),
+                handlers=tuple(own.get(name, ())),
+                **({} if name in self._news else {"states": (), "initial_state": None}),
+            )
+            for name, role in self._roles.items()
+        )
+        return checked.Protocol(
+            name=new.name,
+            doc=new.doc,
+            source=new.source,
+            enums=tuple(t for t in named if isinstance(t, types.EnumType)),
+            opaques=tuple(t for t in named if isinstance(t, types.OpaqueType)),
+            ordereds=tuple(t for t in named if isinstance(t, types.OrderedType)),
+            records=tuple(t for t in named if isinstance(t, types.RecordType)),
+            unions=tuple(t for t in named if isinstance(t, types.UnionType)),
+            messages=(),
+            requests=(),
+            outputs=(),
+            questions=(),
+            parameters=tuple(parameters.values()),
+            quorums=tuple(quorums.values()),
+            facts=(),
+            definitions=(),
+            ghosts=tuple(variable for variable in shared if variable.kind == "ghost"),
+            constants=tuple(variable for variable in shared if variable.kind == "const"),
+            roles=roles,
+            properties=(),
+            docs=new.docs,
+            span=new.span,
+            imports=tuple(dict.fromkeys((*new.imports, old.source, *old.imports))),
+            defaults=tuple(pairing.defaults),
+        )
+
+    def joined(self) -> Joined:
+        """Return the composition. Raises `Incompatible`, or `SpecError` for an upgrade invariant."""
+        pairing, step, old, new = self.pairing, self.step, self._old.protocol, self._new.protocol
+        for conflict in (*conflicts(self._old.last.protocol, pairing), *pairing.conflicts):
+            raise conflict
+        views = (*map(self._translated, self._old.views), *map(self._view, self.both))
+        own = {name: self._handlers(role, views) for name, role in self._roles.items()}
+        requests = list(self._changes(own, views))
+        skeleton = self.skeleton(own)
+        protocol = replace(
+            skeleton,
+            messages=pairing.messages,
+            requests=(*pairing.requests, *requests),
+            outputs=pairing.outputs,
+            questions=pairing.questions,
+            ghosts=(*skeleton.ghosts, *([self._stopped(step)] if step.stopped else [])),
+            facts=_distinct(new.facts, pairing.from_old.of(old.facts)),
+            assumptions=_distinct(new.assumptions, pairing.from_old.of(old.assumptions)),
+            byzantine=tuple({one.role: one for one in (*old.byzantine, *new.byzantine)}.values()),
+            network=new.network,
+            clocks=new.clocks or old.clocks,
+            objects=tuple(
+                replace(o, handlers=tuple(pairing.from_new.handler(o.type, h) for h in o.handlers))
+                for o in new.objects
+            ),
+            linearizables=pairing.from_new.of(new.linearizables),
+        )
+        steps = (*self._old.steps, step)
+        claims = [
+            self._after_stops(viewed(pairing.from_new.of(claim), views, self._numbers), steps)
+            for claim in new.properties
+            if claim.kind in ("safety", "invariant")
+        ]
+        written = (
+            texts.invariants(
+                self._new.tree.upgrade_invariants,
+                self._new.tree,
+                protocol,
+                step.flag,
+                self._numbers,
+            )
+            if not pairing.stop
+            else ()
+        )
+        safety = tuple(claim for claim in claims if claim.kind == "safety")
+        protocol = replace(protocol, properties=_distinct(safety, written, "", all_=True))
+        protocol = replace(
+            protocol, integers=uses_integers(protocol) or old.integers or new.integers
+        )
+        stopped = checked.Read(None, self._stopped(step), new.span) if step.stopped else None
+        structure = lemmas.Structure(pairing, protocol, self._flags, stopped)
+        found = (*self._old_lemmas(stopped), *self._new_lemmas(claims), *structure.lemmas())
+        return Joined(
+            protocol,
+            self._new,
+            (*map(self._followed, self._old.names), own_names(new)),
+            pairing.from_new,
+            steps,
+            views,
+            found,
+            (
+                *(changed(f, property=pairing.from_old.of(f.property)) for f in self._old.facts),
+                *structure.facts(),
+            ),
+            tuple(dict.fromkeys((*self._old.notes, *pairing.notes, *self._unobserved(safety)))),
+            (*self._old.warnings, *pairing.diagnostics.sorted()),
+            pairing.stop and pairing.keeps_channels and not new.linearizables and len(steps) == 1,
+        )
+
+    # --- handlers ---
+
+    def _view(self, role: checked.Role) -> View:
+        name, pairing = role.type.name, self.pairing
+        crashed = pairing.stop and not durability(pairing.new, role).whole
+        program = self.programs.upgrade(name, observed=not pairing.stop, crashed=crashed)
+        olds = {
+            key[2]: t
+            for key, t in pairing.from_old.signatures.items()
+            if key[:2] == (checked.Timer, name)
+        }
+        timers = tuple(
+            (new, old)
+            for new in pairing.from_new.of(role.timers)
+            if isinstance(old := olds.get(new.name), checked.Timer)
+            and old != new
+            and old.fields == new.fields
+        )
+        return View(self._flags[name], program, state_variable(role), crashed, timers)
+
+    def _translated(self, view: View) -> View:
+        old, role = self.pairing.from_old, owner_of(view.flag)
+        program, state = old.block(role, view.program), None if role in old.states else view.state
+        return View(old.of(view.flag), program, state, view.crashed, old.of(view.timers))
+
+    def _handlers(self, role: checked.Role, views: Sequence[View]) -> list[checked.Handler]:
+        name, pairing = role.type.name, self.pairing
+        before, after = (
+            roles[name].handlers if name in roles else () for roles in (self._olds, self._news)
+        )
+        olds = [pairing.from_old.handler(role.type, handler) for handler in before]
+        news = viewed(
+            tuple(pairing.from_new.handler(role.type, h) for h in after), views, self._numbers
+        )
+        changes = [handler for handler in olds if handler.when == "always"]
+        added = {
+            place
+            for place, pair in pairing.pairs.items()
+            if pair.old is None and pair.new and pair.new.kind == "ghost"
+        } - self.programs.assigned["upgrade"]
+        found, names = handlers.merged(
+            [handler for handler in olds if handler not in changes],
+            news,
+            lambda handler: self._upgraded(checked.SelfNode(role.type, handler.span)),
+            None if pairing.stop else added,
+        )
+        self._renamed |= {("handler", name, before): after for before, after in names.items()}
+        return [*found, *changes]
+
+    def _changes(
+        self, own: dict[str, list[checked.Handler]], views: Sequence[View]
+    ) -> Iterator[checked.Request]:
+        """Add the handlers that change versions, and yield their requests."""
+        step, programs = self.step, self.programs
+        for name, forward in (step.upgrade, True), (step.rollback, False):
+            if name is None:
+                continue
+            yield (request := self.request(name, self.both))
+            for role in self.both:
+                text, word = role.type.name, "upgrade" if forward else "rollback"
+                body = programs.upgrade(text) if forward else programs.rollback(text)
+                found = self.handler(request, role, word, body)
+                span, flag = found.span, self._flags[text]
+                node = checked.SelfNode(role.type, span)
+                tests = [terms.negated(self._upgraded(node)) if forward else self._upgraded(node)]
+                tests += (
+                    checked.Read(node, replace(flag, name=s.flag), span)
+                    for s in self._old.steps[-1:]
+                )
+                switch = checked.Assign(flag, (), "set", checked.BoolValue(forward, span), span)
+                when: Literal["up", "restart"] = (
+                    "up" if durability(self.pairing.new, role).whole else "restart"
+                )
+                own[text].append(
+                    replace(found, guard=terms.all_of(tests, span), body=(*body, switch), when=when)
+                )
+        if step.stop is not None:
+            role = next(iter(self._roles.values()))
+            yield (request := self.request(step.stop, (role,)))
+            found = self.handler(
+                request, role, "stop", viewed(programs.upgrade(""), views, self._numbers)
+            )
+            done = checked.BoolValue(True, found.span)
+            switch = checked.Assign(self._stopped(step), (), "set", done, found.span)
+            own[role.type.name].append(replace(found, body=(*found.body, switch), when="always"))
+
+    # --- lemmas and names ---
+
+    def _old_lemmas(self, stopped: Expression | None) -> Iterator[Lemma]:
+        own = (
+            Lemma(p, "old", p.name)
+            for p in self._old.protocol.properties
+            if p.kind in ("safety", "invariant")
+        )
+        for lemma in (*own, *self._old.lemmas):
+            if lemmas.is_step_property(lemma.property):
+                continue
+            try:
+                claim = self.pairing.from_old.of(lemma.property)
+            except Incompatible:
+                continue
+            claim = replace(claim, kind="invariant", name=f"{claim.name}_old")
+            if stopped is not None:
+                claim = replace(claim, body=terms.implies(terms.negated(stopped), claim.body))
+            yield Lemma(claim, "old", lemma.name, lemma.restricted)
+            body = lemmas.restricted(claim.body, lambda node: terms.negated(self._upgraded(node)))
+            if stopped is None and body != claim.body:
+                yield Lemma(
+                    replace(claim, name=f"{claim.name}_nodes", body=body), "old", lemma.name, True
+                )
+
+    def _new_lemmas(self, claims: Sequence[checked.Property]) -> Iterator[Lemma]:
+        for claim in claims:
+            if claim.kind == "invariant" and not lemmas.is_step_property(claim):
+                yield Lemma(claim, "new", claim.name)
+                body = lemmas.restricted(claim.body, self._upgraded)
+                if not self.pairing.stop and body != claim.body:
+                    yield Lemma(
+                        replace(claim, name=f"{claim.name}_new_nodes", body=body),
+                        "new",
+                        claim.name,
+                        True,
+                    )
+
+    def _followed(self, names: dict[Key, str]) -> dict[Key, str]:
+        """Return the names that a version has in the old protocol as those in the composition."""
+        old = self.pairing.from_old
+        now = dict(self._renamed)
+        now |= {("variable", *place): v.name for place, v in old.variables.items()}
+        now |= {
+            ("type", "", str(t)): str(image) for t, image in self.pairing.extension.images.items()
+        }
+        now |= {
+            (_KINDS[kind], role, name): s.name for (kind, role, name), s in old.signatures.items()
+        }
+        return {key: now.get((key[0], key[1], name), name) for key, name in names.items()}
+
+    def _unobserved(self, safety: Sequence[checked.Property]) -> Iterator[str]:
+        """Say which ghosts and outputs of the safety properties the old version lacks."""
+        known = self.pairing.from_old.signatures
+        for claim in safety if not self.pairing.stop else ():
+            for part in checked.walk(claim):
+                if (
+                    isinstance(part, checked.Output)
+                    and (checked.Output, "", part.name) not in known
+                ):
+                    yield f"`{claim.name}` depends on the output `{part.name}`, which old nodes never make"
+                elif isinstance(part, checked.Variable) and part.kind == "ghost":
+                    pair = self.pairing.pairs.get((owner_of(part), part.name))
+                    if pair is not None and pair.old is None:
+                        yield (
+                            f"`{claim.name}` depends on the ghost `{part.name}`, which old nodes "
+                            "update only in handlers whose code is the same in both versions"
+                        )
+
+
+def _distinct(
+    first: Sequence[checked.Property],
+    more: Iterable[checked.Property],
+    suffix: str = "_old",
+    all_: bool = False,
+) -> tuple[checked.Property, ...]:
+    """Return properties with distinct names; without those that repeat one, unless `all_`."""
+    found = {claim.name: claim for claim in first}
+    said = [] if all_ else [handlers.canonical(claim) for claim in first]
+    for claim in more:
+        if all_ or handlers.canonical(claim) not in said:
+            name = terms.fresh(claim.name + suffix * (claim.name in found), found)
+            found[name] = replace(claim, name=name)
+    return tuple(found.values())
+
+
+def _lost_claims(old: checked.Protocol, new: checked.Protocol) -> set[str]:
+    """Return the old objects and claims of linearizability that the new version does not have."""
+    same = handlers.canonical(new.objects)
+    lost = {one.type.name for one in old.objects if handlers.canonical(one) not in same}
+    claims = [(one.name, one.object, one.by) for one in new.linearizables]
+    return lost | {
+        one.name
+        for one in old.linearizables
+        if one.object.name in lost or (one.name, one.object, one.by) not in claims
+    }

@@ -1,0 +1,216 @@
+"""Candidate invariants and facts of a composition."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from itertools import product
+from typing import Any
+
+from msgspec.structs import replace
+
+from accordant.check import checked, types
+from accordant.check.checked import Expression
+from accordant.diagnostics import Span
+from accordant.upgrade import terms
+from accordant.upgrade.pairing import Pairing, state_variable, variables_of
+from accordant.upgrade.result import Incompatible, Lemma
+
+
+def is_step_property(claim: checked.Property) -> bool:
+    """Whether a property uses `old`."""
+    return any(isinstance(p, checked.Observed) and p.old for p in checked.walk(claim.body))
+
+
+def restricted(body: Expression, runs: Callable[[Expression], Expression]) -> Expression:
+    """Return a formula in which `forall` covers only those nodes it reads that meet `runs`."""
+
+    def rule(node: Any) -> Any:
+        if not isinstance(node, checked.Quantified) or node.kind != "forall":
+            return node
+        read = [
+            part.node
+            for part in checked.walk(node.body)
+            if isinstance(part, checked.Read | checked.InState | checked.Deadline | checked.InPhase)
+        ]
+        for part in checked.walk(node.body):
+            if isinstance(part, checked.CallDefinition):
+                read += part.arguments
+        nodes = (
+            checked.Local(b, node.span) for b in node.bindings if isinstance(b.type, types.RoleType)
+        )
+        tests = (runs(one) for one in nodes if one in read)
+        return replace(node, body=terms.implies(terms.all_of(tests, node.span), node.body))
+
+    return terms.mapped(body, rule)
+
+
+class Structure:
+    """What follows from the way in which two versions are composed."""
+
+    def __init__(
+        self,
+        pairing: Pairing,
+        composed: checked.Protocol,
+        flags: Mapping[str, checked.Variable],
+        stopped: Expression | None,
+    ) -> None:
+        self._pairing, self._composed, self._flags, self._stopped = (
+            pairing,
+            composed,
+            flags,
+            stopped,
+        )
+
+    def lemmas(self) -> Iterator[Lemma]:
+        """Yield the invariants."""
+        for name, body in (*self._unstarted(), *self._old_values(), *self._histories()):
+            if not terms.is_true(body):
+                claim = checked.Property("invariant", name, body, None, body.span)
+                yield Lemma(claim, "structure", name)
+
+    def _local(self, name: str, type_: types.Type, span: Span) -> checked.Local:
+        return checked.Local(self._pairing.extension.binding(name, type_, span), span)
+
+    def _upgraded(self, node: Expression) -> Expression:
+        return checked.Read(node, self._flags[str(node.type)], node.span)
+
+    def _is_old(self, node: Expression) -> Expression:
+        """Return the condition that all that a node has done, it did in the old version."""
+        return terms.negated(self._stopped or self._upgraded(node))
+
+    def _each_entry(
+        self,
+        node: Expression,
+        variable: checked.Variable,
+        claim: Callable[[Expression], Expression],
+    ) -> Expression:
+        keys = [self._local("key", type_, node.span) for type_ in terms.entries(variable.type)[0]]
+        entry = terms.looked_up(checked.Read(node, variable, node.span), keys)
+        return terms.for_all((key.binding for key in keys), claim(entry))
+
+    def _unstarted(self) -> Iterator[tuple[str, Expression]]:
+        """A node that has not started has its initial state. Before a stop, no new node has."""
+        for role in self._composed.roles:
+            span, events = role.span, {type(handler.event) for handler in role.handlers}
+            node = self._local("n", role.type, span)
+            fresh = checked.InPhase(node, "Fresh", span) if checked.StartEvent in events else None
+            parts: list[Expression] = []
+            for variable in role.variables:
+                if variable.kind != "const":
+                    first = terms.mapped(
+                        terms.initial_of(variable),
+                        lambda part, node=node: (
+                            node if isinstance(part, checked.SelfNode) else part
+                        ),  # type: ignore[misc]
+                    )
+                    parts.append(
+                        self._each_entry(node, variable, lambda e, v=first: terms.equals(e, v))
+                    )  # type: ignore[misc]
+            if state_variable(role) and role.initial_state:
+                parts.append(checked.InState(node, role.initial_state, span))
+            if fresh is not None:
+                body = terms.implies(fresh, terms.all_of(parts, span))
+                yield f"{role.type}_starts_afresh", terms.for_all((node.binding,), body)
+            if self._stopped is not None:
+                if fresh is None and (role.stops or checked.RecoverEvent in events):
+                    parts.append(terms.negated(checked.InPhase(node, "Down", span)))
+                waits = terms.all_of((terms.negated(self._stopped), self._upgraded(node)), span)
+                body = terms.implies(waits, fresh or terms.all_of(parts, span))
+                yield f"{role.type}_waits_for_the_stop", terms.for_all((node.binding,), body)
+
+    def _old_values(self) -> Iterator[tuple[str, Expression]]:
+        """The variables of an old node have values of the old types."""
+        pairing = self._pairing
+        for (role, name), before in variables_of(pairing.old).items():
+            pair = pairing.pairs.get((role, name))
+            if not role or pair is None or pair.old is None or before.role is None:
+                continue
+            node, entry = self._local("n", before.role, before.span), terms.entries(before.type)[1]
+            if name == "state" and pair.shared and before.type != pair.old.type:
+                assert isinstance(before.type, types.EnumType)
+                states = (checked.InState(node, state, node.span) for state in before.type.members)
+                body = terms.any_of(states, node.span)
+            elif name != "state" and pairing.extension.changes(entry):
+                try:
+                    body = self._each_entry(
+                        node, pair.old, lambda e, t=entry: pairing.extension.is_old(e, t)
+                    )  # type: ignore[misc]
+                except Incompatible:
+                    continue
+            else:
+                continue
+            old = terms.implies(terms.negated(self._upgraded(node)), body)
+            yield f"{role}_{name}_is_old", terms.for_all((node.binding,), old)
+
+    def _histories(self) -> Iterator[tuple[str, Expression]]:
+        """The old version sends only its own messages, and gives added fields their defaults."""
+        p, old = self._composed, self._pairing.from_old
+        spoken = {
+            part.subject.name
+            for part in checked.walk(self._pairing.new)
+            if isinstance(part, checked.Sent)
+        }
+        known = {one.name for one in old.signatures.values() if not isinstance(one, checked.Timer)}
+        for event in (
+            *p.messages,
+            *(one for one in (*p.requests, *p.outputs) if one.name in spoken),
+        ):
+            is_message, span = isinstance(event, checked.Message), event.span
+            roles = (
+                [c.sender for c in event.channels]
+                if isinstance(event, checked.Message)
+                else event.roles
+            )
+            for role in dict.fromkeys(roles):
+                node = self._local("n", role, span)
+                added = {
+                    f.name: self._local(f.name, f.type, span)
+                    for f in event.fields
+                    if (event.name, f.name) in old.absent
+                }
+                sent = checked.Sent(
+                    event, tuple(added.get(f.name) for f in event.fields), node, None, span
+                )
+                happened: list[Expression] = [sent]
+                if is_message and getattr(event, "order", "any") != "any":
+                    happened.append(checked.Pending(sent, span))
+                defaults = (terms.equals(v, old.absent[event.name, n]) for n, v in added.items())
+                then = (
+                    terms.all_of(defaults, span)
+                    if event.name in known
+                    else checked.BoolValue(False, span)
+                )
+                premise = terms.all_of((terms.any_of(happened, span), self._is_old(node)), span)
+                bound = (node.binding, *(value.binding for value in added.values()))
+                yield (
+                    f"{event.name}_of_old_{role}",
+                    terms.for_all(bound, terms.implies(premise, then)),
+                )
+
+    def facts(self) -> Iterator[Lemma]:
+        """Yield that an old and a new quorum intersect, where their thresholds differ."""
+        pairing, faulty = self._pairing, {one.role for one in self._composed.byzantine}
+        olds = [pairing.from_old.of(quorum.type) for quorum in pairing.old.quorums]
+        news = [quorum.type for quorum in pairing.new.quorums]
+        for old, new in product(olds, news):
+            if (
+                old.of != new.of
+                or (old in news and new in olds)
+                or not isinstance(old.of, types.RoleType)
+            ):
+                continue
+            span = new.span
+            p, q, n = (
+                self._local("p", old, span),
+                self._local("q", new, span),
+                self._local("n", old.of, span),
+            )
+            both: list[Expression] = [checked.Member(n, p, span), checked.Member(n, q, span)]
+            if old.of in faulty:
+                both.append(terms.negated(checked.IsFaulty(n, span)))
+            some = checked.Quantified("exists", (n.binding,), terms.all_of(both, span), span)
+            name = f"{old}_meets_{new}"
+            claim = checked.Property(
+                "fact", name, terms.for_all((p.binding, q.binding), some), None, span
+            )
+            yield Lemma(claim, "structure", name)

@@ -1,0 +1,163 @@
+"""Building and rewriting checked expressions."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator
+from functools import reduce
+from typing import Any, TypeVar, cast
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from accordant.check import checked, types
+from accordant.check.checked import Expression
+from accordant.diagnostics import Span
+
+_T = TypeVar("_T")
+
+
+def fresh(name: str, taken: Collection[str]) -> str:
+    """Return `name`, or a name like it that is not taken."""
+    while name in taken:
+        name += "_"
+    return name
+
+
+def mapped(root: _T, rule: Callable[[Any], Any]) -> _T:
+    """Apply a rule to each node but types, bottom up, also within definitions and functions."""
+    done: dict[int, Any] = {}
+
+    def visit(node: Any) -> Any:
+        if isinstance(node, tuple):
+            return tuple(map(visit, node))
+        if not isinstance(node, Struct) or type(node).__module__ != checked.__name__:
+            return node
+        if id(node) not in done:
+            parts = {name: visit(getattr(node, name)) for name in node.__struct_fields__}
+            done[id(node)] = rule(replace(node, **parts))
+        return done[id(node)]
+
+    return cast(_T, visit(root))
+
+
+def is_true(node: Expression) -> bool:
+    """Whether an expression is the literal `true`."""
+    return isinstance(node, checked.BoolValue) and node.value
+
+
+def all_of(parts: Iterable[Expression | None], span: Span) -> Expression:
+    """Return the conjunction of the parts that say something."""
+    said = [part for part in parts if part is not None and not is_true(part)]
+    if not said:
+        return checked.BoolValue(True, span)
+    return reduce(lambda a, b: checked.Logical("and", a, b, span), said)
+
+
+def any_of(parts: Iterable[Expression], span: Span) -> Expression:
+    """Return the disjunction of one part or more."""
+    return reduce(lambda a, b: checked.Logical("or", a, b, span), parts)
+
+
+def implies(premise: Expression, conclusion: Expression) -> Expression:
+    """Return an implication, or only the conclusion if that says the same."""
+    if is_true(premise) or is_true(conclusion):
+        return conclusion
+    return checked.Logical("implies", premise, conclusion, conclusion.span)
+
+
+def negated(node: Expression) -> Expression:
+    """Return the negation."""
+    return node.operand if isinstance(node, checked.Not) else checked.Not(node, node.span)
+
+
+def equals(left: Expression, right: Expression) -> Expression:
+    """Return `left = right`."""
+    return checked.Compare("=", left, right, left.span)
+
+
+def choice(condition: Expression, then: Expression, otherwise: Expression) -> Expression:
+    """Return `then if condition else otherwise`."""
+    if is_true(condition) or then == otherwise:
+        return then
+    return checked.Conditional(then.type, condition, then, otherwise, then.span)
+
+
+def for_all(bindings: Iterable[checked.Binding], body: Expression) -> Expression:
+    """Return a universal quantification, or the body if that says the same."""
+    bound = tuple(bindings)
+    if not bound or is_true(body):
+        return body
+    return checked.Quantified("forall", bound, body, body.span)
+
+
+def looked_up(value: Expression, keys: Iterable[Expression]) -> Expression:
+    """Return `value[k][l]…`."""
+    for key in keys:
+        assert isinstance(value.type, types.MapType)
+        value = checked.Lookup(value.type.value, value, key, value.span)
+    return value
+
+
+def entries(type_: types.Type) -> tuple[list[types.Type], types.Type]:
+    """Return the key types of a map of maps, and the type of its innermost entries."""
+    keys = []
+    while isinstance(type_, types.MapType):
+        keys.append(type_.key)
+        type_ = type_.value
+    return keys, type_
+
+
+def fields_of(type_: types.RecordType | types.TupleType) -> tuple[tuple[str, types.Type], ...]:
+    """Return the names and types of the parts of a record or tuple."""
+    if isinstance(type_, types.RecordType):
+        return type_.fields
+    return tuple((str(index), part) for index, part in enumerate(type_.parts))
+
+
+def parts_of(value: Expression) -> list[Expression]:
+    """Return the parts of a record or tuple."""
+    assert isinstance(value.type, types.RecordType | types.TupleType)
+    if isinstance(value, checked.TupleValue | checked.RecordValue):
+        return list(value.parts)
+    parts = enumerate(fields_of(value.type))
+    return [checked.FieldOf(type_, value, name, i, value.span) for i, (name, type_) in parts]
+
+
+def bound(pattern: checked.Pattern, value: Expression) -> Iterator[tuple[int, Expression]]:
+    """Yield the number of each name of a pattern, with its part of a value."""
+    if isinstance(pattern, checked.BindPattern):
+        yield pattern.binding.number, value
+    elif isinstance(pattern, checked.TuplePattern):
+        for inner, part in zip(pattern.parts, parts_of(value), strict=True):
+            yield from bound(inner, part)
+
+
+def default_of(type_: types.Type, span: Span) -> Expression:
+    """Return the default of a type that has one."""
+    match type_:
+        case types.BoolType():
+            return checked.BoolValue(False, span)
+        case types.IntType():
+            return checked.IntValue(0, span)
+        case types.OrderedType():
+            return checked.Zero(type_, span)
+        case types.OptionType():
+            return checked.NoneValue(type_, span)
+        case types.SetType():
+            return checked.SetValue(type_, (), span)
+        case types.ListType():
+            return checked.ListValue(type_, (), span)
+        case types.MapType():
+            return checked.EmptyMap(type_, span)
+        case types.TupleType():
+            return checked.TupleValue(type_, tuple(default_of(t, span) for t in type_.parts), span)
+        case types.RecordType():
+            parts = tuple(default_of(t, span) for _, t in type_.fields)
+            return checked.RecordValue(type_, parts, span)
+        case _:
+            raise AssertionError(f"{type_} has no default")
+
+
+def initial_of(variable: checked.Variable) -> Expression:
+    """Return the initial value of a variable; of a map, that of each innermost entry."""
+    return variable.initial or default_of(entries(variable.type)[1], variable.span)
