@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import signal
 import socket
@@ -66,14 +67,17 @@ def free_ports(count: int) -> list[int]:
 class _Processes:
     """Three processes."""
 
-    def __init__(self) -> None:
+    def __init__(self, root: Path = ROOT) -> None:
+        self._root = root
         self.clients: dict[str, Address] = {}
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
 
     def _run(self, node: str, directory: Path, *command: str) -> None:
+        path = os.pathsep.join(str(self._root / part) for part in ("compiler", "runtime"))
+        environment = os.environ | ({} if self._root == ROOT else {"PYTHONPATH": path})
         with (directory / f"{node}.log").open("ab") as output:
             self._processes[node] = subprocess.Popen(
-                command, stdout=output, stderr=output, cwd=ROOT
+                command, stdout=output, stderr=output, cwd=self._root, env=environment
             )
 
     def leader(self) -> str:
@@ -112,15 +116,16 @@ class _Processes:
 class Accordant(_Processes):
     """This service on `module`, the generated Raft.
 
-    `profile` is the directory for profiles of the nodes, if they are to be made.
+    `profile` is the directory for profiles of the nodes, if they are to be made. `root` is the
+    checkout whose code they run.
     """
 
     name = "this"
     make_wire: MakeWire = Resp
     fresh_reads = True
 
-    def __init__(self, module: Path, profile: Path | None = None) -> None:
-        super().__init__()
+    def __init__(self, module: Path, profile: Path | None = None, root: Path = ROOT) -> None:
+        super().__init__(root)
         self._module = module
         self._profile = profile
 

@@ -61,7 +61,7 @@ class Told:
 
     def __init__(self, leads: str | None) -> None:
         self.id = "s1"
-        self.peers = ("s2", "s3")
+        self.peers: tuple[str, ...] = ("s2", "s3")
         self.module = raft
         self.code = SimpleNamespace(leads=leads, term=1)
         self.directory = Path("none")

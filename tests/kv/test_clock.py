@@ -99,6 +99,26 @@ def test_of_two_clocks_that_differ_the_slower_counts_if_no_other_is_heard(
     run(body, "s1", ahead={"s3": ahead})
 
 
+def test_only_the_current_voters_clocks_count() -> None:
+    async def body(case: Case) -> None:
+        clock = case.service.clock
+
+        def correction(*voters: str) -> float:
+            case.node.code.voters = set(voters)
+            clock.stop()
+            clock.ask()
+            return round((clock.now() - time.time() * 1000) / DAY, 2)
+
+        case.node.peers = ("s2", "s3", "s4", "s5")
+        assert correction("s1", "s4", "s5") == 1
+        assert correction("s1", "s2", "s4") == 0  # s5 was removed
+        assert correction("s1", "s4", "s5", "s6", "s7") == 0
+        assert correction("s4") == 1
+        assert correction("s1") == 0
+
+    run(body, "s1", ahead={"s2": 0, "s3": 0, "s4": DAY, "s5": DAY})
+
+
 def test_a_node_tells_its_clock() -> None:
     async def body(case: Case) -> None:
         case.service.received("s2", ASK + pack_numbers(">Q", 7))

@@ -17,6 +17,7 @@ from accordant_runtime.kv.keeper import Keeper
 from accordant_runtime.kv.loading import Loading
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.options import Options
+from accordant_runtime.replicated import parts
 from accordant_runtime.replicated.batch import Header, pack
 from accordant_runtime.replicated.disk import Disk
 from accordant_runtime.replicated.parts import ASK, GIVE, Files
@@ -129,6 +130,28 @@ def test_another_node_gets_what_it_lacks(tmp_path: Path) -> None:
         nothing = other.files.fetch("s1", [File("0" * 64, 1, 1)])
         assert nothing is not None
         assert not await nothing
+
+    run(body())
+
+
+def test_a_dead_sender_does_not_block_the_transfer(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def body() -> None:
+        asked: list[str] = []
+        files = Files(tmp_path, lambda peer, _: bool(asked.append(peer)))
+        wanted = [File(f"{number:064}", 1, 1) for number in range(50)]
+        first = files.fetch("dead", wanted)
+        second = files.fetch("successor", wanted)
+        assert first is not None
+        assert second is not None
+        await asyncio.wait([first, second])
+        assert (first.cancelled(), second.result()) == (True, False)
+        monkeypatch.setattr(parts, "PATIENCE", 0.001)
+        third = files.fetch("successor", wanted)
+        assert third is not None
+        assert not await third
+        assert asked == ["successor"] * parts.AT_ONCE * parts.TRIES  # not once for every file
 
     run(body())
 

@@ -31,12 +31,13 @@ class Replicas(dict[str, Any]):
 
     def __init__(self, directory: Path, count: int) -> None:
         self.directory, self.cluster = directory, addresses(count)
+        self.config: Any = self.cluster
         self.runners: dict[str, Runner] = {}
 
     async def start(self, class_: Any, *ids: str, **options: Any) -> None:
         for id in ids or self.cluster:
             options = {"timeout": 30, "log_level": "critical", **options}
-            runner = replicated.start(class_, id, self.cluster, self.directory / id, **options)
+            runner = replicated.start(class_, id, self.config, self.directory / id, **options)
             self[id] = await runner.__aenter__()
             self.runners[id] = runner
 

@@ -1,0 +1,1 @@
+"""A FastAPI service on a replicated class."""
