@@ -371,11 +371,12 @@ class Inferred(Struct, frozen=True):
     """What was found of invariants that nobody wrote.
 
     `names`: of those in the model that the report is about, where they complete its proof. `notes`:
-    otherwise, what is in the way, in lines.
+    otherwise, what is in the way, in lines. `text`: the declarations of the `names`.
     """
 
     names: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    text: str = ""
 
 
 class Profiled(Struct, frozen=True):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from accordant import library
 from accordant.api import calls
@@ -18,11 +18,16 @@ from accordant.api.versions import previous as entry_of
 from accordant.check.growth import growing
 from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.emit import emit, module_name
+from accordant.emit.identity import spec_hash
 from accordant.emit.output import write_modules
+from accordant.emit.upgrades import Previous, summary
 from accordant.frontend import Compiled, compile_within
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.report.ci.outcome import Outcome
 from accordant.verdict import Report, Status
+
+if TYPE_CHECKING:
+    from accordant_common.workers.pool import Crew
 
 _STALE = "out of date: differs from the output of `accordant build`"
 
@@ -62,6 +67,8 @@ def build(
 ) -> BuildResult:
     """Prove a spec and write its module into `output`; with `check`, only compare.
 
+    The upgrade from the `previous` versions, or from those that the spec names, is proved too, and
+    recorded in the module.
     Raises `SpecError` if the spec has errors or is not proved, or if the module would replace a
     file that Accordant did not generate.
     """
@@ -94,10 +101,10 @@ def build_all(
         compiled = [compile_within(path, settings.timeout) for path in paths]
         targets = _targets(paths, output, compiled)
         plans = {target: plan_of(one, settings) for target, one in targets.items()}
-        reports = {} if unproved else _reports(targets, settings, call)
-        refused = {path: targets[path] for path in reports if reports[path].status not in BUILT}
+        proofs = {} if unproved else _proofs(targets, plans, settings, call)
+        refused = {path: proof.refusal for path, proof in proofs.items() if proof.refusal}
         texts = {
-            target: _module(one, target, reports.get(target), plans[target])
+            target: _module(one, target, proofs.get(target) or _unproved(plans[target]))
             for target, one in targets.items()
             if target not in refused
         }
@@ -105,19 +112,22 @@ def build_all(
             _check_targets({path: targets[path] for path in texts})
             write_modules(texts)
         results = [
-            call.report(_result(targets[path], path, text, not unproved, check))
+            call.report(_result(targets[path], path, text, proofs.get(path), check))
             for path, text in texts.items()
         ]
         if refused:
-            raise SpecError(tuple(map(_refusal, refused.values())))
+            raise SpecError(tuple(refused.values()))
         return results
 
 
-def _result(one: Compiled, path: Path, source: str, proved: bool, check: bool) -> BuildResult:
+def _result(
+    one: Compiled, path: Path, source: str, proof: _Proof | None, check: bool
+) -> BuildResult:
     status: Literal["written", "current", "stale"]
-    spec, notes = one.source.path, _notes(one)
+    spec, notes, proved = one.source.path, _notes(one), proof is not None
     if not check:
         status, text = "written", f"{path}: written{'' if proved else ', not proved'}\n"
+        text += "".join(f"  {summary(entry)}\n" for entry in (proof.upgrades if proof else ()))
         text += "".join(f"{spec}:{note['line']}: note: {note['message']}\n" for note in notes)
         outcomes = []
     elif _read(path) == source:
@@ -204,33 +214,83 @@ def _read(path: Path) -> str | None:
         return None
 
 
-def _module(one: Compiled, target: Path, report: Report | None, plan: Plan | None) -> str:
-    """Return the text of a module; without a `report`, the spec was not verified."""
-    results = () if report is None else report.linearizabilities
+@dataclass(frozen=True, slots=True)
+class _Proof:
+    """What was found out about a spec; without a `report`, it was not verified."""
+
+    report: Report | None
+    upgrades: tuple[Previous, ...] = ()
+    refusal: Diagnostic | None = None
+
+
+def _module(one: Compiled, target: Path, proof: _Proof) -> str:
+    """Return the text of a module."""
+    results = () if proof.report is None else proof.report.linearizabilities
     return emit(
         one.protocol,
         spec_path=_relative(one, target),
-        proved=report is not None,
+        proved=proof.report is not None,
         model_checked=tuple(result.claim.name for result in results if result.status != "proved"),
-        upgrades=()
-        if plan is None
-        else (entry_of(plan.old[-1], one, proved=None, reason="it was built with --unproved"),),
+        upgrades=proof.upgrades,
     )
 
 
-def _reports(
-    targets: Mapping[Path, Compiled], settings: Settings, call: Call
-) -> dict[Path, Report]:
-    """Verify the spec of each module."""
+def _unproved(plan: Plan | None) -> _Proof:
+    if plan is None:
+        return _Proof(None)
+    reason = "it was built with --unproved"
+    return _Proof(None, (entry_of(plan.old[-1], plan.new, proved=None, reason=reason),))
+
+
+def _proofs(
+    targets: Mapping[Path, Compiled],
+    plans: Mapping[Path, Plan | None],
+    settings: Settings,
+    call: Call,
+) -> dict[Path, _Proof]:
+    """Verify the spec of each module, and the upgrade to it if there is one."""
     from accordant.api.proof import prove, result_of
 
-    reports = {}
+    proofs = {}
     with calls.worker_pool(settings.workers) as pool:
         for target, one in targets.items():
             call.begin(one.model.name)
-            reports[target] = prove(one, settings, pool, call, search=False)
-            call.report(result_of(one, reports[target], building=True))
-    return reports
+            if (plan := plans[target]) is not None:
+                proofs[target] = _upgrade(plan, settings, pool, call)
+                continue
+            report = prove(one, settings, pool, call, search=False)
+            call.report(result_of(one, report, building=True))
+            proofs[target] = _Proof(report, (), None if report.status in BUILT else _refusal(one))
+    return proofs
+
+
+def _upgrade(plan: Plan, settings: Settings, pool: Crew | None, call: Call) -> _Proof:
+    from accordant.api.upgrades import check_upgrade, upgrade_result
+
+    checked = check_upgrade(plan, settings, pool, call, search=False)
+    call.warn(Warnings.of(tuple(checked.warnings)))
+    call.report(upgrade_result(checked))
+    if checked.new.status not in BUILT:
+        return _Proof(checked.new, (), _refusal(plan.new))
+    if not checked.safe:
+        message = (
+            f"the upgrade from {plan.old[-1].source.path} is not proved, "
+            f"so `{plan.new.protocol.name}` is not built: {checked.verdict(plan.mode or 'stop')[1]}"
+        )
+        advice = f"run `accordant verify {plan.arguments}` for details, or build it with --unproved"
+        return _Proof(
+            checked.new, (), Diagnostic(Code.UNPROVED, message, plan.new.protocol.span, advice)
+        )
+    rolling = checked.proves("rolling")
+    entry = entry_of(
+        plan.old[-1],
+        plan.new,
+        proved="rolling" if rolling else "stop",
+        reason="" if rolling else "a rolling upgrade was not proved",
+        rollback=checked.proves("rollback"),
+        earlier=tuple(spec_hash(one.protocol) for one in plan.old[:-1]),
+    )
+    return _Proof(checked.new, (entry,))
 
 
 def _refusal(one: Compiled) -> Diagnostic:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -58,9 +58,7 @@ def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
 
     Raises `ValueError` unless each is one invariant or fact: other text could change its claims.
     """
-    for declaration in invariants:
-        if not re.fullmatch(_ONE.format(name=re.escape(declaration.name)), declaration.text):
-            raise ValueError(f"{declaration.name} is not one invariant")
+    _check_single(invariants)
     text = f"{one.source.text.rstrip()}\n\n{text_of(invariants)}"
     more = compile_source(Source(one.source.path, text), one.protocol.imports)
     names = {declaration.name for declaration in invariants}
@@ -77,18 +75,32 @@ def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     return Compiled(one.source, one.protocol, model, one.warnings)
 
 
+def _check_single(invariants: Sequence[Declaration]) -> None:
+    for declaration in invariants:
+        if not re.fullmatch(_ONE.format(name=re.escape(declaration.name)), declaration.text):
+            raise ValueError(f"{declaration.name} is not one invariant")
+
+
 # --- what is remembered -------------------------------------------------------------------------
 
 
 def remembered(one: Compiled, cache: Cache | None) -> tuple[Declaration, ...]:
     """Return the invariants that were found for a spec before, if it compiles with them."""
-    for entries in () if cache is None else cache.near(_key(one.model)):
-        with suppress(ValueError, SpecError):
-            parts = sorted(entry.split("/", 2) for entry in entries)
-            found = tuple(Declaration(name, text) for _, name, text in parts)
+    for found in stored(one.model, cache):
+        with suppress(SpecError):
             extended(one, found)
             return found
     return ()
+
+
+def stored(model: Model, cache: Cache | None) -> Iterator[tuple[Declaration, ...]]:
+    """Yield the sets of invariants that are remembered for a model."""
+    for entries in () if cache is None else cache.near(_key(model)):
+        with suppress(ValueError):
+            parts = sorted(entry.split("/", 2) for entry in entries)
+            found = tuple(Declaration(name, text) for _, name, text in parts)
+            _check_single(found)
+            yield found
 
 
 def keep(model: Model, invariants: Sequence[Declaration], cache: Cache | None) -> None:
@@ -161,10 +173,7 @@ def _verify_with_found(
         names = [result.property.name for result in unproved if result.execution is not None]
         until = Deadline(min(time_left(), options.search_seconds))
         with Beside(one.model, names, until.remaining) as search:
-            try:
-                found = _find(one, options, _until_found(search, progress), seconds)
-            except _Refuted:
-                found = None
+            found = find_beside(one, options, search, progress, seconds)
             open_ = {result.property.name for result in unproved}
             if found is not None and (found.complete or open_ <= {*found.proved}):
                 complete = _verify_with(one, found.invariants, options, progress)
@@ -235,6 +244,16 @@ class _Refuted(Exception):
     """An execution that breaks a claim was found meanwhile, so no invariant is needed."""
 
 
+def find_beside(
+    one: Compiled, options: VerifyOptions, search: Beside, progress: Progress, seconds: float
+) -> Found | None:
+    """Infer invariants; return None as soon as `search` has a counterexample."""
+    try:
+        return _find(one, options, _until_found(search, progress), seconds)
+    except _Refuted:
+        return None
+
+
 def _until_found(search: Beside, progress: Progress) -> Progress:
     """Return a progress that ends the work it is about when the search has found something."""
 
@@ -299,4 +318,6 @@ def _verify_with(
         else result
         for result in report.properties
     )
-    return structs.replace(report, properties=properties, inferred=Inferred(names))
+    return structs.replace(
+        report, properties=properties, inferred=Inferred(names, (), text_of(invariants))
+    )

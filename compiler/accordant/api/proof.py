@@ -71,21 +71,11 @@ def prove(
     search: bool = True,
 ) -> Report:
     """Verify one spec. Without `search`, no counterexamples are looked for."""
-    cached = settings.cache is not False and not settings.profile
-    options = VerifyOptions(
-        timeout=settings.timeout,
-        jobs=processes(settings.jobs),
-        seed=settings.seed,
-        only=tuple(name for name in settings.only if name in names_of(one.model)),
-        cache=Cache(default_directory()) if cached else None,
-        search=search,
-        search_seconds=settings.search,
-        crew=pool,
-        liveness_states=settings.liveness_states,
-    )
+    only = tuple(name for name in settings.only if name in names_of(one.model))
+    options = options_of(settings, pool, only, search)
     with interruptible(give_up=None):
         with budget(settings.timeout) as deadline:
-            report = verify_with_found(one, options, call.advance, _infer_seconds(settings), tell)
+            report = verify_with_found(one, options, call.advance, infer_seconds(settings), tell)
             if not options.only or report.rests_on:
                 call.advance(1, 1, "checking the delays against the assumptions")
                 report = with_delays(report, one, options.cache)
@@ -96,6 +86,25 @@ def prove(
             note = "Invariants are not inferred with --only; verify the whole spec to infer them."
             report = replace(report, inferred=replace(report.inferred, notes=(note,)))
         return _with_more(report, settings, partial(call.advance, 0, 1))
+
+
+def options_of(
+    settings: Settings, pool: Crew | None, only: tuple[str, ...] = (), search: bool = True
+) -> VerifyOptions:
+    """Return the prover's options."""
+    cached = settings.cache is not False and not settings.profile
+    directory = default_directory() if isinstance(settings.cache, bool) else Path(settings.cache)
+    return VerifyOptions(
+        timeout=settings.timeout,
+        jobs=processes(settings.jobs),
+        seed=settings.seed,
+        only=only,
+        cache=Cache(directory) if cached else None,
+        search=search,
+        search_seconds=settings.search,
+        crew=pool,
+        liveness_states=settings.liveness_states,
+    )
 
 
 def _streamed(
@@ -207,7 +216,8 @@ def _with_more(report: Report, options: Settings, progress: Callable[[str], None
     return report
 
 
-def _infer_seconds(options: Settings) -> float:
+def infer_seconds(options: Settings) -> float:
+    """Return how long inference may take."""
     if not options.infer:
         return 0.0
     hurried = options.search < VerifyOptions().search_seconds

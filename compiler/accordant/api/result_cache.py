@@ -34,9 +34,12 @@ class ResultCache:
     def __init__(self, settings: Settings, paths: Iterable[Path]) -> None:
         self._settings = settings
         bypassed = settings.only or settings.save_executions or settings.profile
-        usable = settings.cache is not False and not bypassed
+        modules = any(path.suffix == ".py" for path in settings.previous)
+        usable = settings.cache is not False and not bypassed and not modules
         self._contents = {path: _content(path) for path in paths if usable}
-        self._imports = {path: _imports(path, content) for path, content in self._contents.items()}
+        self._imports = {
+            path: _inputs(settings, path, content) for path, content in self._contents.items()
+        }
 
     def find(self, path: Path) -> VerifyResult | None:
         """Return the stored result for a spec, if there is one."""
@@ -51,7 +54,7 @@ class ResultCache:
         if content is None or content != _content(result.file):
             return
         imports = self._imports[result.file]
-        if imports == _imports(result.file, content):
+        if imports == _inputs(self._settings, result.file, content):
             warnings = result.warnings, getattr(result.warnings, "colored", "")
             entry = json.dumps([result.text, result.data, warnings, written(outcomes_of(result))])
             key = _key(self._settings, result.file, content, imports)
@@ -65,7 +68,9 @@ def lookup(
 
     `place` is where its imports are found, if `path` is relative to another directory.
     """
-    entry = Store().read("reports", _key(settings, path, content, _imports(place or path, content)))
+    entry = Store().read(
+        "reports", _key(settings, path, content, _inputs(settings, place or path, content))
+    )
     if entry is None:
         return None
     text, data, warnings, stored = json.loads(entry)
@@ -96,6 +101,15 @@ def _content(path: Path) -> bytes | None:
         return path.read_bytes()
     except (OSError, ValueError):
         return None
+
+
+def _inputs(settings: Settings, path: Path, content: bytes | None) -> list[str]:
+    """Return the texts of the imports and earlier versions that a result depends on."""
+    texts = _imports(path, content)
+    for earlier in settings.previous:
+        old = _content(earlier)
+        texts += [repr(old), *_imports(earlier, old)]
+    return texts
 
 
 def _imports(path: Path, content: bytes | None) -> list[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from difflib import get_close_matches
+from itertools import pairwise
 from pathlib import Path
 
 from accordant.api.verdicts import MODES, Mode, Settings
@@ -20,6 +21,12 @@ class Plan:
     old: tuple[Compiled, ...]
     new: Compiled
     mode: Mode | None
+
+    def earlier(self, mode: Mode) -> tuple[Mode, ...]:
+        """Return how the earlier upgrades of a chain were taken: by a stop, if a spec says so."""
+        usual: Mode = "stop" if mode == "stop" else "rolling"
+        stops = (_declared(later, one) == "stop" for one, later in pairwise(self.old))
+        return tuple("stop" if stop else usual for stop in stops)
 
     @property
     def arguments(self) -> str:
@@ -41,7 +48,6 @@ def plan_of(new: Compiled, settings: Settings) -> Plan | None:
             message = f"there is no file {path}"
             advice = "the path is relative to this spec"
             raise SpecError((Diagnostic(Code.CANNOT_READ, message, line.span, advice),))
-    modes = {path.resolve(): _mode(line) for path, line in declared.items()}
     old = tuple(_compiled(path, settings.timeout) for path in paths)
     for one in old:
         if one.protocol.name != new.protocol.name:
@@ -49,7 +55,14 @@ def plan_of(new: Compiled, settings: Settings) -> Plan | None:
                 f"{one.source.path} is protocol {one.protocol.name}, so it is not a version of "
                 f"{new.protocol.name}"
             )
-    return Plan(old, new, settings.mode or modes.get(Path(old[-1].source.path).resolve()))
+    return Plan(old, new, settings.mode or _declared(new, old[-1]))
+
+
+def _declared(new: Compiled, old: Compiled) -> Mode | None:
+    """Return the mode that a spec's `upgrades from` line names for a version."""
+    folder = Path(new.source.path).parent
+    modes = {(folder / line.path).resolve(): _mode(line) for line in _lines(new)}
+    return modes.get(Path(old.source.path).resolve())
 
 
 def _lines(one: Compiled) -> tuple[tree.Previous, ...]:

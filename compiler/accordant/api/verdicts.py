@@ -16,6 +16,7 @@ from accordant.modelcheck import LIVENESS_STATES
 if TYPE_CHECKING:
     from accordant.verdict import Status
 
+UpgradeStatus: TypeAlias = Literal["safe to roll", "safe after a full stop"]
 Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
 MODES: Final[tuple[Mode, ...]] = ("stop", "rolling", "rollback")
 """The ways to upgrade a cluster. Each includes the executions of the one before."""
@@ -113,12 +114,20 @@ class VerifyResult(Result):
 
     command = "verify"
 
-    status: Status | Literal["unfinished"]
+    status: Status | UpgradeStatus | Literal["unfinished"]
 
     @cached_property
     def claims(self) -> tuple[Claim, ...]:
-        """The verdicts on quorum facts, properties, liveness properties and scenarios."""
-        return tuple(
+        """The verdicts on quorum facts, properties, liveness properties and scenarios.
+
+        Those on an upgrade come first: `stop`, `rolling` and `rollback`, of the kind `upgrade`.
+        """
+        upgrade = self.data.get("upgrade", {})
+        modes = tuple(
+            Claim("upgrade", m, upgrade[m]["status"], None, Execution.of(upgrade[m]["execution"]))
+            for m in (MODES if upgrade else ())
+        )
+        return modes + tuple(
             Claim(
                 entry.get("kind", kind),
                 entry["name"],

@@ -40,8 +40,9 @@ def verify(
     """Prove the claims of a spec for any number of nodes, inferring invariants where needed.
 
     `spec` is a path or a bundled name. The options are those of `accordant verify`; times are in
-    seconds. A refuted claim is a result. Raises `SpecError` for errors in the spec, `UsageError`
-    for an invalid option, and `OutOfTime` if the spec is not even compiled within `timeout`.
+    seconds. `previous` is `--from`: the versions to upgrade from, oldest first. A refuted claim is
+    a result. Raises `SpecError` for errors in the spec, `UsageError` for an invalid option, and
+    `OutOfTime` if the spec is not even compiled within `timeout`.
     """
     names = tuple(only) if isinstance(only, Iterable) and not isinstance(only, str) else (only,)
     if not all(isinstance(name, str) for name in names):
@@ -72,11 +73,17 @@ def verify_all(
     paths: Sequence[Path], settings: Settings, progress: Callback | None = None
 ) -> list[VerifyResult]:
     """Verify several specs. All are compiled before any is proved, so errors show at once."""
-    if settings.previous or settings.mode:
-        raise UsageError("--from: only `build --unproved` takes it so far")
+    if settings.mode is not None and not settings.previous:
+        raise UsageError("--mode needs --from")
+    if settings.previous and (settings.only or settings.profile):
+        raise UsageError("--from cannot be combined with --only or --profile")
     with calls.calling(progress, settings.cache) as call:
         stored = ResultCache(settings, paths)
         results = [result for path in paths if (result := stored.find(path)) is not None]
+        if len(results) < len(paths) and settings.previous:
+            from accordant.api.upgrades import verify_upgrades
+
+            return verify_upgrades(paths, settings, stored, call)
         if len(results) < len(paths):
             from accordant.api.proof import prove_all
 

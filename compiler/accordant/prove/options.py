@@ -26,6 +26,7 @@ class VerifyOptions:
     `crew`: who proves obligations, in place of `jobs` processes here.
     `liveness_states`: the limit on the states of an instance for `possible`, `eventually` and
     `linearizable`. `objects`: whether to decide the latter; else marks count only as properties.
+    `vacuity`: false only where the caller checks a larger system for it.
     """
 
     timeout: float = 300.0
@@ -41,3 +42,4 @@ class VerifyOptions:
     crew: Crew | None = None
     liveness_states: int = LIVENESS_STATES
     objects: bool = True
+    vacuity: bool = True

@@ -262,7 +262,8 @@ class _Verification:
         proved = all(isinstance(result.verdict, Proved) for result in results)
         if contradictory(self.model):
             return (_no_numbers(self.model),)
-        if not proved and (covered is not None or not self.options.search):
+        unwanted = not proved and (covered is not None or not self.options.search)
+        if unwanted or not self.options.vacuity:
             return ()
         self.progress(1, 1, "checking for vacuity")
         findings = remembered(self.model, self.options.cache) if proved else None

@@ -27,6 +27,7 @@ RULES: Mapping[str, str] = {
     "nothing_claimed": "A spec has a claim to check.",
     "contradicted": "The timer delays of a spec satisfy its assumptions.",
     "one_way": "The requested number of different counterexamples is found.",
+    "upgrade": "The safety properties hold while a cluster changes its version.",
     "claims": "A spec has a claim to check.",
     "module": "A generated module is up to date.",
     "invariants": "The inferred invariants prove the safety properties.",

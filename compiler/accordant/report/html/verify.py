@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from accordant.report.html.document import Claim, Execution, Lines, Part, Region, Spec, Tone
 from accordant.report.html.executions import Handlers, broken_step, execution
+from accordant.report.html.upgrade import with_upgrade
 from accordant.report.text.linearizability import operation_text
 from accordant.report.text.plurals import plural
 
@@ -56,7 +57,7 @@ def verify_part(data: Data, text: str, spec: str) -> Part:
     handlers = handlers_of(data["actions"])
     executions = _Executions(data, handlers)
     claims = tuple(_claims(data, executions))
-    return Part(
+    part = Part(
         title=data["protocol"],
         tone=_TONES.get(data["status"], "open"),
         verdict=data["status"],
@@ -76,6 +77,7 @@ def verify_part(data: Data, text: str, spec: str) -> Part:
         spec=Spec(data["file"], spec, tuple(_regions(data, claims, handlers))),
         text=text,
     )
+    return with_upgrade(part, data) if "upgrade" in data else part
 
 
 def _summary(data: Data, text: str, executions: Sequence[Execution]) -> str:

@@ -1,0 +1,291 @@
+"""The pipeline of `verify --from`: prove each version, then each mode of the upgrade."""
+
+from __future__ import annotations
+
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from accordant.api.calls import Call, worker_pool
+from accordant.api.executions import save_executions
+from accordant.api.inferred import verify_with_found
+from accordant.api.proof import infer_seconds, options_of, prove, result_of
+from accordant.api.result import EXIT_CODES, Views, Warnings
+from accordant.api.result_cache import ResultCache
+from accordant.api.upgrade_plan import Plan, plan_of
+from accordant.api.upgrade_proof import Attempt, attempt
+from accordant.api.verdicts import MODES, Mode, Settings, UpgradeStatus, VerifyResult
+from accordant.deadline import OutOfTime, budget, limited, time_left
+from accordant.diagnostics import Diagnostic, Source
+from accordant.frontend import Compiled, compile_source, compile_within
+from accordant.interrupts import interruptible
+from accordant.prove.options import VerifyOptions
+from accordant.report.ci.outcome import Outcome
+from accordant.report.ci.upgrade import of_upgrade
+from accordant.report.ci.verify import of_diagnostics, of_report
+from accordant.report.html.document import Part
+from accordant.report.json.upgrade import execution_data, labels
+from accordant.report.json.verify import report_data
+from accordant.report.text.upgrade import upgrade_text
+from accordant.report.text.verify import text_report
+from accordant.upgrade import Incompatible, compose
+from accordant.verdict import Reachable, Report, Status
+
+if TYPE_CHECKING:
+    from accordant_common.workers.pool import Crew
+
+_ROLLING_SHARE = 0.7
+"""How much of the time goes into rolling, when a full stop may have to be checked afterwards."""
+
+
+@dataclass
+class Checked:
+    """The verdicts on an upgrade. A mode is in `attempts`, or in `reasons` why it has none.
+
+    `unsafe` is an earlier version with a counterexample that the new version also forbids.
+    """
+
+    plan: Plan
+    new: Report
+    old: list[Report] = field(default_factory=list)
+    attempts: dict[Mode, Attempt] = field(default_factory=dict)
+    reasons: dict[Mode, tuple[str, str]] = field(default_factory=dict)
+    unsafe: tuple[int, Reachable] | None = None
+    warnings: dict[Diagnostic, None] = field(default_factory=dict)
+    seconds: float = 0.0
+
+    def verdict(self, mode: Mode) -> tuple[str, str]:
+        """Return the status of one mode, and the reason for it."""
+        if self.unsafe is not None:
+            return "refuted", f"{self.plan.old[self.unsafe[0]].source.path} is unsafe by itself"
+        if (found := self.attempts.get(mode)) is not None:
+            status = "proved" if found.proved else "refuted" if found.execution else "unknown"
+            return status, found.how
+        if mode == "stop" and self.proves("rolling"):
+            return "proved", "a special case of rolling"
+        if mode == "rolling" and self.proves("rollback"):
+            return "proved", "a special case of rolling back"
+        return self.reasons.get(mode, ("not checked", ""))
+
+    def proves(self, mode: Mode) -> bool:
+        """Whether a mode is proved."""
+        return self.verdict(mode)[0] == "proved"
+
+    @property
+    def safe(self) -> bool:
+        """Whether the mode that was asked for is proved, or else any."""
+        return self.proves(self.plan.mode or "stop")
+
+    @property
+    def status(self) -> Status | UpgradeStatus:
+        """The verdict on the whole."""
+        if self.new.status != "nothing claimed" and EXIT_CODES[self.new.status]:
+            return self.new.status
+        if self.safe:
+            word: UpgradeStatus = (
+                "safe to roll" if self.proves("rolling") else "safe after a full stop"
+            )
+            return self.new.status if EXIT_CODES[self.new.status] else word
+        needed = MODES[: MODES.index(self.plan.mode or "stop") + 1]
+        return "refuted" if any(self.verdict(m)[0] == "refuted" for m in needed) else "unknown"
+
+
+def verify_upgrades(
+    paths: Sequence[Path], settings: Settings, stored: ResultCache, call: Call
+) -> list[VerifyResult]:
+    """Verify the upgrade to each of some specs."""
+    plans = [plan_of(compile_within(path, settings.timeout), settings) for path in paths]
+    results = []
+    with worker_pool(settings.workers) as pool:
+        for plan in filter(None, plans):
+            call.begin(plan.new.model.name)
+            checked = check_upgrade(plan, settings, pool, call)
+            result = upgrade_result(checked)
+            call.warn(result.warnings)
+            results.append(call.report(result))
+            if checked.old and all(checked.verdict(mode)[0] != "unknown" for mode in MODES):
+                stored.store(result)
+            if settings.save_executions is not None:
+                _save(settings.save_executions, checked, call)
+    return results
+
+
+def _save(directory: Path, checked: Checked, call: Call) -> None:
+    """Write each counterexample as a schedule for `simulate --replay`."""
+    plan = checked.plan
+    save_executions(directory, plan.new, ((e.name, e) for e in checked.new.executions), call.warn)
+    if checked.unsafe is not None:
+        index, alone = checked.unsafe
+        save_executions(directory, plan.old[index], [(alone.name, alone)], call.warn)
+    for mode, found in checked.attempts.items():
+        if found.execution is not None:
+            named = [(f"{mode}-{found.execution.name}", found.execution)]
+            save_executions(directory, found.composed, named, call.warn)
+
+
+def check_upgrade(
+    plan: Plan, settings: Settings, pool: Crew | None, call: Call, *, search: bool = True
+) -> Checked:
+    """Verify an upgrade. Without `search`, no counterexample to the new version is looked for."""
+    start = time.monotonic()
+    with _with_cache(settings) as cached, interruptible(give_up=None), budget(settings.timeout):
+        checked = Checked(plan, prove(plan.new, cached, pool, call, search=search))
+        if checked.new.status == "nothing claimed" or not EXIT_CODES[checked.new.status]:
+            _check(checked, cached, replace(options_of(cached, pool), instances=False), call)
+    checked.seconds = time.monotonic() - start
+    return checked
+
+
+@contextmanager
+def _with_cache(settings: Settings) -> Iterator[Settings]:
+    """Let the proofs of one run share their obligations, even if nothing is to be kept."""
+    if settings.cache is not False:
+        yield settings
+        return
+    with tempfile.TemporaryDirectory() as directory:
+        yield replace(settings, cache=directory)
+
+
+def _check(checked: Checked, settings: Settings, options: VerifyOptions, call: Call) -> None:
+    plan, seconds = checked.plan, infer_seconds(settings)
+    for index, one in enumerate(plan.old):
+        alone = replace(options, objects=False, vacuity=False)
+        checked.old.append(verify_with_found(one, alone, call.advance, seconds))
+        if (execution := _forbidden(checked.old[-1], checked.new)) is not None:
+            checked.unsafe = index, execution
+            return
+    old = [_with_inferred(one, report) for one, report in zip(plan.old, checked.old, strict=True)]
+    new = _with_inferred(plan.new, checked.new)
+    reusable = all(p.status == "proved" for report in checked.old for p in report.properties)
+    reusable &= _is_closed(checked.new)
+
+    def check(mode: Mode, seconds: float) -> None:
+        def progress(done: int, total: int, text: str) -> None:
+            call.advance(done, total, f"{mode}: {text}")
+
+        try:
+            composed = limited(None, partial(compose, old, new, mode, plan.earlier(mode)))
+        except Incompatible as error:
+            if mode == (plan.mode or "stop"):
+                raise
+            first = error.diagnostics[0]
+            checked.reasons[mode] = "not possible", f"{first.message} ({first.span})"
+        except OutOfTime:
+            checked.reasons[mode] = "unknown", "the time limit was reached; raise it with --timeout"
+        else:
+            checked.warnings |= dict.fromkeys(composed.warnings)
+            checked.attempts[mode] = attempt(composed, reusable, options, seconds, progress)
+
+    if plan.mode is not None:
+        check(plan.mode, seconds)
+        return
+    with budget(_ROLLING_SHARE * time_left()):
+        check("rolling", seconds)
+    if checked.proves("rolling"):
+        check("rollback", min(seconds, options.search_seconds))
+    else:
+        check("stop", seconds)
+        checked.reasons["rollback"] = "not checked", "it needs a rolling upgrade"
+
+
+def _forbidden(old: Report, new: Report) -> Reachable | None:
+    """Return a counterexample to an assertion of the old version, or to a claim that both make."""
+    claims = {p.formula for p in new.model.properties if p.kind == "safety"}
+    for result in old.properties:
+        claim = result.property
+        shared = claim.kind == "safety" and claim.formula in claims
+        if isinstance(result.execution, Reachable) and (shared or claim.kind == "assertion"):
+            return result.execution
+    return None
+
+
+def _is_closed(report: Report) -> bool:
+    """Whether the proofs use only declared claims, and not those of linearization points."""
+    known = {*(p.property.name for p in report.properties), *(f.name for f in report.facts)}
+    return all(known.issuperset(result.leans_on) for result in report.properties)
+
+
+def _with_inferred(one: Compiled, report: Report) -> Compiled:
+    if not report.inferred.text:
+        return one
+    text = f"{one.source.text.rstrip()}\n\n{report.inferred.text}"
+    return compile_source(Source(one.source.path, text), one.protocol.imports)
+
+
+# --- the result ---------------------------------------------------------------------------------
+
+
+def _data(checked: Checked) -> dict[str, Any]:
+    plan = checked.plan
+    names = labels(len(plan.old) + 1)
+    statuses = [report.status for report in checked.old] + ["not checked"] * len(plan.old)
+    files = [one.source.path for one in (*plan.old, plan.new)]
+    versions = zip(names, files, (*statuses[: len(plan.old)], checked.new.status), strict=True)
+    modes: dict[str, Any] = {}
+    for mode in MODES:
+        (status, reason), found = checked.verdict(mode), checked.attempts.get(mode)
+        execution = None
+        if found is not None and found.execution is not None:
+            execution = execution_data(found.composed.model, found.execution, found.composed)
+        elif checked.unsafe is not None and mode == (plan.mode or "stop"):
+            index, alone = checked.unsafe
+            execution = execution_data(checked.old[index].model, alone, names[index])
+        details = [] if found is None else list(found.notes)
+        modes[mode] = {
+            "status": status,
+            "reason": reason,
+            "execution": execution,
+            "details": details,
+        }
+    composed = [found.composed for found in checked.attempts.values()]
+    best = [found.composed for found in checked.attempts.values() if found.proved] or composed
+    upgrade = {
+        "versions": [{"label": n, "file": file, "status": status} for n, file, status in versions],
+        "mode": plan.mode,
+        "arguments": plan.arguments,
+        "unsafe": None if checked.unsafe is None else files[checked.unsafe[0]],
+        **modes,
+        "notes": list(dict.fromkeys(note for one in best for note in one.notes)),
+        "assumptions": list(
+            dict.fromkeys(
+                f"{span.source.path}:{span.line}: {span.text}"
+                for one in best
+                for span in one.model.assumed
+            )
+        ),
+    }
+    whole = {"status": checked.status, "seconds": round(checked.seconds, 3), "upgrade": upgrade}
+    return report_data(checked.new, files[-1]) | whole
+
+
+def upgrade_result(checked: Checked) -> VerifyResult:
+    """Return the verdicts as a result."""
+    new, path = checked.plan.new, checked.plan.new.source.path
+    if not checked.old:
+        text = f"{text_report(checked.new, path)}The upgrade was not checked.\n"
+        return result_of(new, checked.new, text)
+    data = cache(partial(_data, checked))
+    warnings = tuple(dict.fromkeys((*new.warnings, *checked.warnings)))
+
+    def outcomes() -> Iterator[Outcome]:
+        yield from of_diagnostics(warnings)
+        yield from of_report(checked.new, path)
+        yield from of_upgrade(data())
+
+    def part() -> Part:
+        from accordant.report.html.verify import verify_part
+
+        return verify_part(data(), upgrade_text(data()), new.source.text)
+
+    return VerifyResult(
+        protocol=new.model.name,
+        file=Path(path),
+        status=checked.status,
+        warnings=Warnings.of(warnings),
+        _views=Views(lambda: upgrade_text(data()), data, outcomes, part),
+    )

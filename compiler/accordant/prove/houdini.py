@@ -1,0 +1,163 @@
+"""Proving some claims with the largest inductive subset of candidate lemmas.
+
+Candidates whose obligations fail are dropped, and the proofs whose unsat cores used them are
+repeated (Cormac Flanagan and K. Rustan M. Leino, Houdini, an Annotation Assistant for ESC/Java,
+2001). At the end every remaining obligation has a proof from remaining properties alone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Set
+from dataclasses import dataclass, replace
+
+from accordant.deadline import OutOfTime, time_left
+from accordant.model.system import Model
+from accordant.prove.assumed import work_of
+from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.prove.facts import prove_facts
+from accordant.prove.obligations import Obligations, exclusion
+from accordant.prove.options import VerifyOptions
+from accordant.prove.prover import Effort
+from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
+from accordant.prove.unfinished import Progress
+from accordant.prove.verify import usable
+from accordant.verdict import Obligation, Proved
+
+_LOOK = 2.0
+"""Seconds for a small counterexample to an obligation, before the solver gets more time."""
+
+
+@dataclass(frozen=True, slots=True)
+class Filtered:
+    """The candidates that were `kept`. They prove the other claims, unless some have `failed`.
+
+    `obligations` counts those that needed a solver, now or in an earlier run.
+    """
+
+    kept: frozenset[str]
+    failed: tuple[Obligation, ...]
+    obligations: int
+
+
+class Houdini:
+    """One model. All of its assertions and properties are required, except the `candidates`."""
+
+    def __init__(
+        self, model: Model, candidates: Set[str], options: VerifyOptions, progress: Progress
+    ) -> None:
+        self._model, self._candidates = model, frozenset(candidates)
+        self._options, self._progress = options, progress
+        progress(0, 1, "generating proof obligations")
+        self._axioms = usable(model, prove_facts(model, options.cache))
+        self._work = work_of(model, self._axioms)
+        self._dropped: set[str] = set()
+
+    @property
+    def generated(self) -> frozenset[str]:
+        """The properties that the encoding adds, which are true of every state of the model."""
+        declared = {p.name for p in self._model.properties}
+        return frozenset(p.name for p in self._work.properties) - declared
+
+    def run(self, *, assumed: Set[str] = frozenset(), finish: bool = False) -> Filtered:
+        """Filter the candidates. The caller vouches for the properties that are `assumed`.
+
+        It ends at the first failure of a required claim. With `finish` it continues as if that
+        claim held, so that the candidates are of use to a search for further lemmas.
+        """
+        tasks = (task for task in self._work.tasks if task.obligation.name not in assumed)
+        answers = [Answer(task, NOT_ASKED, (), 0.0) for task in tasks]
+        failed: dict[str, Obligation] = {}
+        while finish or not failed:
+            answers = [a for a in answers if a.obligation.name not in self._dropped]
+            due = [
+                i
+                for i, answer in enumerate(answers)
+                if answer.obligation.name not in failed
+                and not (_holds(answer) and self._dropped.isdisjoint(answer.leans_on))
+            ]
+            if not due:
+                break
+            for i, answer in zip(
+                due, self._solve([answers[i] for i in due], "glance"), strict=True
+            ):
+                answers[i] = answer
+            open_ = [i for i in due if not _holds(answers[i]) and answers[i].outcome != NOT_ASKED]
+            for obligation in self._failures(answers, open_):
+                if obligation.name in self._candidates:
+                    self._dropped.add(obligation.name)
+                else:
+                    failed[obligation.name] = obligation
+        return Filtered(self._candidates - self._dropped, tuple(failed.values()), len(answers))
+
+    def excludes(self, names: Set[str]) -> bool:
+        """Whether the properties show that one of these actions is never enabled."""
+        work = self._current()
+        tasks = tuple(exclusion(work, a) for a in work.model.actions if a.name in names)
+        return any(
+            map(_holds, self._solve([Answer(t, NOT_ASKED, (), 0.0) for t in tasks], "glance"))
+        )
+
+    def _failures(self, answers: list[Answer], open_: Sequence[int]) -> list[Obligation]:
+        """Return obligations to give up on; those that more effort proves are updated in place.
+
+        The cheapest reasons come first, since one dropped lemma changes all later questions.
+        """
+        false = [
+            answers[i].obligation
+            for i in open_
+            if isinstance(answers[i].outcome, Failed)
+            and answers[i].obligation.name in self._candidates
+        ]
+        if false or not open_:
+            return false
+        properties = tuple(p for p in self._model.properties if p.name not in self._dropped)
+        finder = CounterexampleFinder(Context(self._model, properties, self._axioms))
+        declared = {p.name for p in properties}
+        for obligation in (answers[i].obligation for i in open_):
+            if obligation.kind == "assertion" or obligation.name in declared:
+                if finder.find(obligation, max(0.0, min(_LOOK, time_left()))) is None:
+                    break
+                false.append(obligation)
+        efforts: tuple[Effort, ...] = () if false else ("on to short", "on to long")
+        for effort in efforts:
+            found = self._solve([answers[i] for i in open_], effort)
+            for i, answer in zip(open_, found, strict=True):
+                answers[i] = answer
+            open_ = [i for i in open_ if not _holds(answers[i])]
+            if false := [
+                answers[i].obligation
+                for i in open_
+                if effort == efforts[-1] or answers[i].obligation.name in self._candidates
+            ]:
+                break
+        return false
+
+    def _current(self) -> Obligations:
+        kept = tuple(p for p in self._work.properties if p.name not in self._dropped)
+        return replace(self._work, properties=kept)
+
+    def _solve(self, earlier: Sequence[Answer], effort: Effort) -> list[Answer]:
+        done, options = 0, self._options
+
+        def count(answer: Answer) -> None:
+            nonlocal done
+            done += 1
+            self._progress(done, len(earlier), answer.obligation.name)
+
+        if time_left() <= 0:
+            raise OutOfTime
+        return solve(
+            replace(self._current(), tasks=tuple(answer.task for answer in earlier)),
+            seed=options.seed,
+            timeout=min(options.timeout, time_left()),
+            jobs=options.jobs,
+            crew=options.crew,
+            cache=options.cache,
+            on_result=count,
+            effort=effort,
+            fails_once=effort == "glance",
+        )
+
+
+def _holds(answer: Answer) -> bool:
+    return isinstance(answer.outcome, Proved)
