@@ -28,6 +28,7 @@ from accordant_runtime.membership import ClusterError
 from accordant_runtime.shared import SHARED
 from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock, StorageError
 
+from accordant import library
 from accordant.api.calls import sizes_of
 from accordant.api.members import constants_of
 from accordant.command import upgrade
@@ -53,8 +54,8 @@ def run(options: argparse.Namespace) -> int:
         if options.what in ("upgrade", "rollback"):
             print(*upgrade.run(options, _given(getattr(options, "answer", None) or ())), sep="\n")
             return 0
-        if options.what == "replace":
-            return _replace(options.data, options.module, options.nodes)
+        if options.what == "replace" and len(options.nodes) > 1:
+            return _replace(options.data, library.module(options.nodes[0]), options.nodes[1:])
         if options.what == "backup" and _back_up_what_is_down(options.data, options.backup):
             return 0
         value = order(options.data, _command(options))
@@ -65,6 +66,10 @@ def run(options: argparse.Namespace) -> int:
         raise UsageError(str(error)) from None
     if options.what == "status":
         _print_status(value, as_json=options.json)
+    elif options.what == "add":
+        print(f"added {value}")
+    elif options.what == "replace":
+        print(f"{value} has replaced {options.nodes[0]}")
     elif options.what == "request":
         print(_outcome(options.request, value))
         return 0 if value["taken"] else NOT_TAKEN
@@ -122,6 +127,12 @@ def _command(options: argparse.Namespace) -> Command:
     match options.what:
         case "backup":
             return Command("backup", [str(options.backup.absolute())])
+        case "add":
+            constants = {
+                name: [value]
+                for name, value in _given(options.constant or (), "--constant").items()
+            }
+            return Command("add", [options.role or ""], constants, options.learner)
         case "partition":
             return Command("partition", options.groups.split("/"))
         case "request":
@@ -185,12 +196,12 @@ def _answers(module: Module, given: Sequence[str]) -> dict[str, object]:
     return dict(Codec(module).decode_answers(_given(given)))
 
 
-def _given(given: Sequence[str]) -> dict[str, Any]:
+def _given(given: Sequence[str], option: str = "--answer") -> dict[str, Any]:
     answers = {}
     for each in given:
         name, equals, text = each.partition("=")
         if not equals:
-            raise UsageError(f"--answer: `{each}` is not of the form NAME=VALUE")
+            raise UsageError(f"{option}: `{each}` is not of the form NAME=VALUE")
         answers[name] = _value(text)
     return answers
 

@@ -25,6 +25,9 @@ _DRIVEN = (
     ("heal", "heal all partitions", None, None),
     ("clog", "hold back the messages from one node to another", "NODE", 2),
     ("release", "release the messages that `clog` holds back", "NODE", 2),
+    ("remove", "remove a node for ever, while the others serve", "NODE", 1),
+    ("promote", "make a learner of Raft a voter", "NODE", 1),
+    ("transfer", "make a voter of Raft the leader", "NODE", 1),
     ("status", "show the status of the nodes", None, None),
     ("down", "stop the cluster", None, None),
 )
@@ -111,16 +114,29 @@ def add_cluster(
     )
     replace = kinds.add_parser(
         "replace",
-        help="rebuild the lost data of Raft nodes from the other nodes",
+        help="replace a node while the others serve, or rebuild lost data while they are down",
+        usage="%(prog)s [--data DIRECTORY] (NODE | MODULE NODE…)",
         description=(
-            "Rebuild the data of nodes that lost their disks from the other nodes, without losing "
+            "With NODE alone, add a new node to the running cluster and remove that one. With a "
+            "MODULE, rebuild the data of nodes that lost their disks "
+            "from the other nodes, without losing "
             "acknowledged writes. The cluster must run Raft, as the key-value store does, and be "
             "stopped, and a majority must still have its data. Start it with `up` afterwards."
         ),
     )
-    replace.add_argument("module", type=library.module, metavar="MODULE")
     replace.add_argument("nodes", nargs="+", metavar="NODE")
     _data(replace)
+    add = kinds.add_parser(
+        "add",
+        help="add a node while the others serve",
+        description="Start a new node of an open role. In Raft, wait until it is a voter.",
+    )
+    add.add_argument("role", nargs="?", metavar="ROLE", help="needed if several roles are open")
+    add.flag("--learner", "in Raft, leave it a learner, which has no vote")
+    add.add_argument(
+        "--constant", action="append", metavar="NAME=VALUE", help="a constant of the new node"
+    )
+    _data(add)
     _upgrades(kinds)
     request = kinds.add_parser(
         "request",

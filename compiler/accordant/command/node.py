@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import asyncio
 import sys
 from contextlib import suppress
 from dataclasses import replace
@@ -10,7 +11,9 @@ from dataclasses import replace
 from accordant_runtime.contract import Module
 from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
 from accordant_runtime.host.creation import create_data
+from accordant_runtime.host.directory import effective
 from accordant_runtime.host.host import Options
+from accordant_runtime.host.joining import as_founders, is_empty, join
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.host.process import run_node
 from accordant_runtime.host.upgrade import migrate, pending, preview, roll_back
@@ -25,21 +28,27 @@ def run(options: argparse.Namespace) -> int:
     """Run a node until it is told to stop; return 0, or 1 if it has failed."""
     try:
         module, config = load(options.module), read_config(options.cluster)
+        known = config
+        if is_empty(options.data):
+            checked = as_founders(config)
+        else:
+            checked = known = effective(module, config, options.data, options.id)
         try:
-            config.cluster(module)
+            checked.cluster(module)
         except ConfigError as error:
             raise ConfigError(f"{options.cluster}: {error}") from None
         if options.init:
-            create_data(module, options.id, config, options.data)
+            if not _joins(module, config, options):
+                create_data(module, options.id, config, options.data)
             sys.stdout.write(f"created the data of {options.id}; now start it without --init\n")
             return 0
         if options.rollback:
-            return _roll_back(module, config, options)
+            return _roll_back(module, known, options)
         if options.unproved_upgrade:
             with suppress(MissingData):  # a new node, or one whose start will explain that
-                _override(module, config, options)
+                _override(module, known, options)
         settings = Options(insecure_listen=options.insecure_listen, trace=options.trace)
-        settings = replace(settings, serve_clients=options.serve_clients)
+        settings = replace(settings, serve_clients=options.serve_clients, join=options.join)
         if options.outbox_limit is not None:
             settings = replace(settings, outbox_limit=options.outbox_limit * 1024 * 1024)
         return run_node(
@@ -53,6 +62,15 @@ def run(options: argparse.Namespace) -> int:
         )
     except (LoadError, ConfigError, StorageError) as error:
         raise UsageError(str(error)) from None
+
+
+def _joins(module: Module, config: ClusterConfig, options: argparse.Namespace) -> bool:
+    """Create the node's data as a joiner's, if it is one."""
+    id, data = options.id, options.data
+    if id not in config.nodes or not is_empty(data):
+        return False
+    logger = node_logger(id, options.log_level)
+    return asyncio.run(join(module, id, config, data, logger, insist=options.join))
 
 
 def _roll_back(module: Module, config: ClusterConfig, options: argparse.Namespace) -> int:

@@ -21,6 +21,7 @@ from accordant.command.cluster_options import (
     override_options,
 )
 from accordant.command.infer_options import add_infer, add_inference
+from accordant.command.members_options import add_members
 from accordant.command.publish import add_publishing
 from accordant.command.workers import workers_option
 from accordant.modelcheck import LIVENESS_STATES
@@ -65,6 +66,7 @@ def command_line() -> argparse.ArgumentParser:
     _editor_options(commands)
     _shelf_options(commands)
     add_cluster(commands, lazily("cluster"))
+    add_members(commands, lazily("members"))
     add_torture(commands, lazily("torture"))
     return parser
 
@@ -326,6 +328,7 @@ def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.count(
         "--outbox-limit", "MiB of unacknowledged fifo and reliable messages per peer (default 256)"
     )
+    parser.flag("--join", "without data, join the running cluster, and never found a new one")
     parser.flag("--init", "initialize the data directory of a new node, and exit")
     parser.flag("--rollback", "convert the data back to the previous version of the spec, and exit")
     override_options(parser)

@@ -149,7 +149,7 @@ def _copy_rest(
         data = layout.node(id) / "data"
         if data.exists():
             shutil.copytree(data, fresh / "nodes" / id, ignore=_ignored)
-    for id in config.nodes:
+    for id in config.everyone:
         trace = layout.trace(id)
         if trace.exists():
             (fresh / "traces").mkdir(exist_ok=True)
@@ -190,7 +190,7 @@ def restore(layout: Layout, backup: Path) -> list[Path]:
         raise ClusterFailure(
             f"{backup} is a backup of {manifest.protocol} with the nodes "
             f"{', '.join(manifest.nodes)}, but {layout.directory} has a cluster of "
-            f"{config.protocol} with {', '.join(roles)}"
+            f"{config.protocol} with {', '.join(roles)}; restore it into a new directory"
         )
     copy, fresh = token_hex(8), {id: fresh_data(layout, id) for id in roles}
     try:
@@ -201,7 +201,7 @@ def restore(layout: Layout, backup: Path) -> list[Path]:
                 rename_disks(path, copy)
                 sync_files(path)
         moved = put_in_place(layout, fresh, ASIDE)
-        _copy_the_rest(layout, backup, roles)
+        _copy_the_rest(layout, backup, config.everyone)
         return moved
     except (OSError, StorageError, shutil.Error) as error:
         raise ClusterFailure(f"cannot restore {backup}: {error}") from None

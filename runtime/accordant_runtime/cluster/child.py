@@ -101,6 +101,7 @@ class Controlled:
         self.goes_on = not forgets(self._inner)
         self.answers: dict[str, object] = {}
         self.awaited: Collection[str] = getattr(self._inner, "awaited", ())
+        self.peers_changed = getattr(self._inner, "peers_changed", lambda: None)
         self.line: Line
 
     async def start(self, node: Node) -> None:
@@ -170,7 +171,10 @@ class Child:
             read_config(Path(launch.cluster)),
             Path(launch.data),
             inner if plain else self._application,
-            options=Options(trace=None if launch.trace is None else Path(launch.trace)),
+            options=Options(
+                trace=None if launch.trace is None else Path(launch.trace),
+                learn_addresses=False,  # they would bypass the links
+            ),
             open_store=self._disk.open,
             logger=node_logger(launch.id, launch.log_level),
         )
@@ -187,6 +191,7 @@ class Child:
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, stopping.set)
         host = self.host
+        loop.add_signal_handler(signal.SIGHUP, host.reload)
         async with host:
             self._line.send(Report(kind="ready"))
             failed, stopped, left = tasks = [

@@ -84,6 +84,10 @@ class Load:
             for number in range(1, self._options.clients + 1):
                 group.create_task(self._client(f"c{number}", Random(f"{self._seed}:c{number}")))
 
+    def follow(self, addresses: Mapping[NodeId, Address]) -> None:
+        """Have the clients connect again, to these nodes."""
+        self._addresses = list(addresses.values())
+
     def stop(self) -> None:
         """Let the clients end after the operation that each is doing."""
         self._ending.set()
@@ -104,7 +108,8 @@ class Load:
             while not self._ending.is_set():
                 _heed_cancellation()
                 if redis is None:
-                    redis = await self._connect(random.choice(self._addresses))
+                    known = self._addresses
+                    redis = await self._connect(random.choice(known))
                     if redis is None:
                         await asyncio.sleep(_PAUSE_SECONDS)
                         continue
@@ -119,7 +124,7 @@ class Load:
                     self._under_way -= 1
                     if not self._under_way:
                         self._idle.set()
-                if not usable:
+                if not usable or known is not self._addresses:
                     await _close(redis)
                     redis = None
                 pause = random.expovariate(self._options.rate / self._options.clients)

@@ -17,7 +17,6 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from itertools import chain, combinations
 from pathlib import Path
 from types import TracebackType
@@ -31,9 +30,13 @@ from accordant_runtime.cluster.births import Births
 from accordant_runtime.cluster.driver import NodeDown, Told, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, groups_of
 from accordant_runtime.cluster.launch import Launch
+from accordant_runtime.cluster.members import Membership
 from accordant_runtime.cluster.plan import Layout, configure, hold, member, write_view
-from accordant_runtime.cluster.process import NodeProcess, State
+from accordant_runtime.cluster.process import NodeProcess
 from accordant_runtime.cluster.proxy import Link
+from accordant_runtime.cluster.status import Happening as Happening
+from accordant_runtime.cluster.status import NodeStatus as NodeStatus
+from accordant_runtime.cluster.status import Outcome as Outcome
 from accordant_runtime.cluster.upgrade import Turn, Versions
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.codec import Codec
@@ -52,49 +55,7 @@ _REMEMBERED: Final = 1000
 """How much of what has happened is kept."""
 
 
-@dataclass(frozen=True, slots=True)
-class Happening:
-    """Something that happened to the cluster; `time` is in seconds since 1970."""
-
-    time: float
-    text: str
-
-
-@dataclass(frozen=True, slots=True)
-class NodeStatus:
-    """A node as it is: of the process, and, if it answers, of the node in it.
-
-    `protocol_state` is that of the role, if the spec gives it any. `variables` are the spec's, in
-    a few letters each. `cut` names the peers from which nothing comes. `clients` is where the
-    application listens, empty if there is none.
-    """
-
-    id: NodeId
-    role: str
-    process: State
-    pid: int | None
-    clients: str
-    starts: int
-    protocol_state: str = ""
-    variables: Mapping[str, str] | None = None
-    connected: tuple[NodeId, ...] = ()
-    cut: tuple[NodeId, ...] = ()
-    steps: int | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class Outcome:
-    """What came of a request: whether a handler took it, and what the node told its application
-    meanwhile. `state` is that of the node's role after it, empty if that has none.
-    """
-
-    node: NodeId
-    taken: bool
-    told: tuple[str, ...]
-    state: str
-
-
-class Cluster:
+class Cluster(Membership):
     """A cluster of `nodes` of each role, or of the numbers by role (and parameters) in a mapping.
 
     `data` is its directory, by default a temporary one that is removed in the end. `app` is the
@@ -152,7 +113,7 @@ class Cluster:
         self._log_level = log_level
         self._notice = notice
         self._forked_apart = apart
-        self._births: list[Births] = []
+        self._births: dict[NodeId, Births] = {}
         self._arrived = asyncio.Event()
         self.reconfiguring = asyncio.Lock()
         self._may_start = asyncio.Event()
@@ -213,7 +174,7 @@ class Cluster:
             self._data = Path(tempfile.mkdtemp(prefix="accordant-"))
         self.layout = layout = Layout(self._data)
         self._lock = hold(layout)
-        self.config = config = configure(
+        config = configure(
             module,
             self._asked,
             layout,
@@ -221,45 +182,51 @@ class Cluster:
             constants=self._constants,
             shared=self._shared,
         )
-        roles = {id: node.role for id, node in config.nodes.items()}
-        self._requests = Requests(module, roles)
-        views: dict[NodeId, dict[NodeId, Address]] = {id: {} for id in config.nodes}
-        if self._with_links:
-            for dialer in config.nodes:
-                for target in config.nodes:
-                    if dialer < target:  # as host/peers.py has it
-                        link = Link(dialer, target, config.nodes[target].address)
-                        self._links[frozenset((dialer, target))] = link
-                        views[dialer][target] = await link.open()
-        needed = ("uvloop", *_ours(self._app))
-        apart = self._forked_apart
-        self._births = [Births(*needed, apart=apart) for _ in (config.nodes if apart else [None])]
-        for number, id in enumerate(config.nodes):
-            directory = layout.node(id)
-            launch = Launch(
-                str(self._path.resolve()),
-                id,
-                str(write_view(layout, config, id, views[id])),
-                str(directory / "data"),
-                -1,
-                self._app,
-                str(layout.trace(id)) if self._trace else None,
-                self._log_level,
-                self._store,
-                self._tell,
-                answers,
-                version=module.SPEC_SHA256,
-            )
-            self._processes[id] = NodeProcess(
-                launch,
-                directory / "log",
-                self._births[number if self._forked_apart else 0],
-                self._environment,
-                self._changed,
-                self._output,
-            )
+        self._launch = Launch(
+            "", "", "", "", -1, self._app, None, self._log_level, self._store, self._tell, answers
+        )
+        await self.arrange(config)
         await _all(process.start() for process in self._processes.values())
         await self.connected()
+
+    async def arrange(self, config: ClusterConfig) -> None:
+        """Have links, cluster files and processes for exactly the nodes of `config`."""
+        links, layout = self._links, self.layout
+        for dialer, target in combinations(sorted(config.nodes), 2) if self._with_links else ():
+            if (pair := frozenset((dialer, target))) not in links:
+                link = Link(dialer, target, config.nodes[target].address)
+                await link.open()
+                links[pair] = link
+        self.config, before = config, self._processes
+        self._requests = Requests(self.module, {id: n.role for id, n in config.everyone.items()})
+        self._processes = {}
+        for id in config.nodes:
+            seen = {link.target: link.entrance for link in links.values() if link.dialer == id}
+            view = write_view(layout, config, id, seen)
+            self._processes[id] = before.get(id) or self._process(id, view, before.values())
+            if self._processes[id].running:
+                self._processes[id].reload()
+        for link in [links.pop(pair) for pair in list(links) if not pair <= config.nodes.keys()]:
+            await link.close()
+        if self._forked_apart:
+            await _all(self._births.pop(id).close() for id in before.keys() - config.nodes.keys())
+
+    def _process(self, id: NodeId, view: Path, others: Iterable[NodeProcess]) -> NodeProcess:
+        directory, apart = self.layout.node(id), self._forked_apart
+        launch = replace(
+            next((other.launch for other in others), self._launch),
+            module=str(self._path.resolve()),
+            version=self.module.SPEC_SHA256,
+            id=id,
+            cluster=str(view),
+            data=str(directory / "data"),
+            trace=str(self.layout.trace(id)) if self._trace else None,
+            clock=0.0,
+        )
+        births = Births("uvloop", *_ours(self._app), apart=apart)
+        births = self._births.setdefault(id if apart else "", births)
+        log = directory / "log"
+        return NodeProcess(launch, log, births, self._environment, self._changed, self._output)
 
     async def stop(self) -> None:
         """Stop all nodes and links; nothing of them is left."""
@@ -269,7 +236,7 @@ class Cluster:
         try:
             with suppress(ClusterFailure, NodeDown):
                 await _all(process.stop() for process in self._processes.values())
-            await _all(births.close() for births in self._births)
+            await _all(births.close() for births in self._births.values())
             for link in self._links.values():
                 await link.close()
             self._links.clear()
@@ -382,7 +349,7 @@ class Cluster:
         """Make another version the cluster's own; for `Versions`."""
         self._module, self._given, self._path, self.config = module, path, path, config
         self._codec = Codec(module)
-        self._requests = Requests(module, {id: node.role for id, node in config.nodes.items()})
+        self._requests = Requests(module, {id: node.role for id, node in config.everyone.items()})
 
     async def pause(self, node: NodeId) -> None:
         """Stop a node where it stands, by SIGSTOP."""
@@ -561,12 +528,14 @@ class Cluster:
 
     async def status(self) -> list[NodeStatus]:
         """Return the status of all nodes; there are none before the cluster begins to start."""
-        return list(await asyncio.gather(*map(self.node_status, self._processes)))
+        return list(await asyncio.gather(*map(self._status, self._processes.values())))
 
     async def node_status(self, node: NodeId) -> NodeStatus:
         """Return the status of one node."""
-        process = self.process(node)
-        config = self.config.nodes[process.id]
+        return await self._status(self.process(node))
+
+    async def _status(self, process: NodeProcess) -> NodeStatus:
+        config = self.config.everyone[process.id]
         answer: dict[str, Any] = {}
         if process.state == "up":
             with suppress(NodeDown, TimeoutError):

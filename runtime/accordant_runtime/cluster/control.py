@@ -26,6 +26,7 @@ SOCKET: Final = "control.sock"
 _MISTAKES: Final = (ClusterFailure, NodeDown, ValueError, msgspec.DecodeError, CodecError)
 """What a command may come to if it is wrong, or comes at the wrong time."""
 _SECONDS: Final = 120.0
+_LONG: Final = "backup", "upgrade", "rollback", "add", "replace"
 _LIMIT: Final = 1024 * 1024
 
 
@@ -34,12 +35,13 @@ class Command(msgspec.Struct, frozen=True):
 
     For `partition`, each element of `nodes` is a group, separated by commas; for `backup` the only
     one is the directory that it is to have. `request` is for the command of that name: a request of
-    the spec, as codec.py encodes it.
+    the spec, as codec.py encodes it. For `add` it has the node's constants, each in a list.
     """
 
     do: str
     nodes: list[str] = []
     request: dict[str, list[Any]] = {}
+    learner: bool = False
 
 
 class Answer(msgspec.Struct, frozen=True):
@@ -152,6 +154,13 @@ class ControlServer:
                 act = cluster.shut_down if command.do == "stop" else getattr(cluster, command.do)
                 for node in [cluster.node(name) for name in command.nodes]:
                     await act(node)
+            case "add":
+                (role,) = command.nodes or [""]
+                constants = {name: value for name, (value,) in command.request.items()}
+                return await cluster.add(role or None, learner=command.learner, constants=constants)
+            case "remove" | "replace" | "promote" | "transfer":
+                (node,) = command.nodes
+                return await getattr(cluster, command.do)(node)
             case name if name in self._commands:
                 return await self._commands[name](cluster, command)
             case _:
@@ -166,7 +175,7 @@ def order(directory: Path, command: Command) -> Any:
     """
     try:
         with socket.socket(socket.AF_UNIX) as sock, _short(directory / SOCKET) as path:
-            sock.settimeout(None if command.do in ("backup", "upgrade", "rollback") else _SECONDS)
+            sock.settimeout(None if command.do in _LONG else _SECONDS)
             sock.connect(path)
             sock.sendall(msgspec.json.encode(command) + b"\n")
             with sock.makefile("rb") as file:

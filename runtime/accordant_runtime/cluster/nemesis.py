@@ -7,8 +7,9 @@ node is in one hand at a time. Every fault is undone by the hand that made it.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from random import Random
 from shutil import rmtree
@@ -19,16 +20,19 @@ from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.contract import Module, NodeId, clock_drift, pausing, stopping
+from accordant_runtime.roster import open_roles, reconfigurable
 
 FAULTS: Final = (
     *("kill", "kill all", "pause", "partition", "clog", "disk", "clock", "weather"),
-    *("restart all", "new disk", "restore", "full disk"),
+    *("restart all", "new disk", "restore", "full disk", "one-way", "members"),
 )
-"""The last four are what operators do, or should have done."""
 _ALL: Final = frozenset({"kill all", "restart all", "restore"})
 """What is for all nodes at once."""
 _RESTARTING: Final = _ALL | {"kill", "disk", "clock", "new disk"}
 HANDS: Final = 2
+_MOST_JOINS: Final = 12
+"""In one run: each name makes the model that validates the trace larger."""
+_CHANGE_SECONDS: Final = 120.0
 _DAY: Final = 86_400.0
 _DIE_SECONDS: Final = 10.0
 
@@ -38,14 +42,18 @@ def possible_faults(module: Module) -> tuple[str, ...]:
 
     A node's clock falls back on the wall clock across a reboot, and traces are aligned by it.
     """
-    return tuple(fault for fault in FAULTS if fault != "clock" or clock_drift(module) is None)
+    impossible = {
+        "clock": clock_drift(module) is not None,
+        "members": not (reconfigurable(module) and open_roles(module)),
+    }
+    return tuple(fault for fault in FAULTS if not impossible.get(fault))
 
 
 class Nemesis:
     """The faults of one run. `counts` are those that happened, by kind.
 
     `interval` is the mean time from one fault of a hand to its next, `length` that of a fault, in
-    seconds. `faults` may leave some out.
+    seconds. `faults` may leave some out. Nodes that join are spread over the run's `seconds`.
     """
 
     def __init__(
@@ -57,8 +65,10 @@ class Nemesis:
         length: float = 1.0,
         faults: Sequence[str] = FAULTS,
         load: Load | None = None,
+        seconds: float = 0.0,
     ) -> None:
         self.counts: Counter[str] = Counter()
+        self.stuck: str | None = None  # a change of members that did not complete
         self._cluster = cluster
         self._seed = seed
         self._interval = interval
@@ -66,7 +76,9 @@ class Nemesis:
         self._faults = faults
         self._load = load
         self._held: set[NodeId] = set()
-        self._parted = False
+        self._parted = self._changing = False
+        self._size, self._joins = len(cluster.members), 0
+        self._began, self._seconds = time.monotonic(), seconds
         final = stopping(cluster.module) - pausing(cluster.module)
         self._spared = {node for node in cluster.members if cluster.role(node) in final}
         self._ending = asyncio.Event()
@@ -104,14 +116,18 @@ class Nemesis:
     def _take(self, random: Random, fault: str) -> list[NodeId] | None:
         """Return the nodes that a fault is for, now held; None if others have hold of them."""
         members = self._cluster.members
-        if fault in ("partition", "clog"):
+        if fault == "members" and (self._changing or self._cluster.reconfiguring.locked()):
+            return None
+        if fault in ("partition", "clog", "one-way"):
             return None if len(members) < 2 or (fault == "partition" and self._parted) else []
         spared = self._spared if fault in _RESTARTING else ()  # they could not restart
         free = [node for node in members if node not in self._held and node not in spared]
+        if self._changing:  # a node that is starting for the first time is not to be harmed yet
+            free = [node for node in free if self._cluster.process(node).state == "up"]
         if fault in _ALL:
             nodes = list(members) if len(free) == len(members) else []
         else:
-            most = max(1, len(members) // 2)
+            most = 1 if fault == "members" else max(1, len(members) // 2)
             nodes = random.sample(free, min(len(free), random.randint(1, most)))
         self._held.update(nodes)
         return nodes or None
@@ -126,6 +142,10 @@ class Nemesis:
                 await self._partition(random)
             case "clog":
                 await self._clog(random)
+            case "one-way":
+                await self._one_way(random)
+            case "members":
+                await self._change_members(random, nodes)
             case "disk":
                 await self._fail_disk(random, nodes)
             case "restart all":
@@ -180,13 +200,55 @@ class Nemesis:
         links = [(a, b) for a in members for b in members if a != b]
         chosen = random.sample(links, random.randint(1, len(links) - 1))
         for sender, receiver in chosen:
-            await self._cluster.clog(sender, receiver)
+            await self._on_link(self._cluster.clog, sender, receiver)
             await self._wait(random, self._length / 8)
         await self._wait(random, self._length)
         random.shuffle(chosen)
         for sender, receiver in chosen:
-            await self._cluster.release(sender, receiver)
+            await self._on_link(self._cluster.release, sender, receiver)
             await self._wait(random, self._length / 8)
+
+    async def _on_link(
+        self, act: Callable[[NodeId, NodeId], Awaitable[None]], sender: NodeId, receiver: NodeId
+    ) -> None:
+        if {sender, receiver} <= set(self._cluster.members):  # either may have been removed
+            await act(sender, receiver)
+
+    async def _one_way(self, random: Random) -> None:
+        """Let a node, the leader if there is one, only send or only receive."""
+        cluster = self._cluster
+        leaders = [s.id for s in await cluster.status() if s.protocol_state == "Leader"]
+        node, deaf = random.choice(leaders or cluster.members), random.random() < 0.5
+        links = [(o, node) if deaf else (node, o) for o in cluster.members if o != node]
+        for link in links:
+            await self._on_link(cluster.clog, *link)
+        await self._wait(random, 2 * self._length)
+        for link in links:
+            await self._on_link(cluster.release, *link)
+
+    async def _change_members(self, random: Random, nodes: list[NodeId]) -> None:
+        """Add a node, remove or replace one that is up or dead, or transfer the leadership."""
+        cluster, (node,), size = self._cluster, nodes, len(self._cluster.members)
+        changes = ["transfer", *(["remove"] * 2 if size > self._size else [])]
+        due = time.monotonic() - self._began >= self._joins * self._seconds / _MOST_JOINS
+        if due and self._joins < _MOST_JOINS:
+            changes = [*changes[1:], "replace", *(["add"] if size < self._size + 2 else [])]
+        change = random.choice(changes)
+        self._changing = True
+        self._joins += change in ("add", "replace")
+        try:
+            # Without a third voter, the dead one would be needed for its own removal.
+            if change in ("remove", "replace") and size > 2 and random.random() < 0.5:
+                await cluster.kill(node)
+            arguments = () if change == "add" else (node,)
+            await getattr(cluster, change)(*arguments, seconds=_CHANGE_SECONDS)
+        except TimeoutError as error:
+            self.stuck = f"{change} of {node} failed: {error}"
+            self._ending.set()
+        finally:
+            self._changing = False
+        if self._load is not None:
+            self._load.follow({id: cluster.clients(id) for id in cluster.members})
 
     async def _fail_disk(self, random: Random, nodes: list[NodeId]) -> None:
         """Let writes fail, somewhere in what is written next, until the nodes have died of it."""

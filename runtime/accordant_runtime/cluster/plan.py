@@ -18,6 +18,7 @@ from __future__ import annotations
 import random
 import shutil
 import socket
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
 from dataclasses import replace
@@ -41,6 +42,7 @@ from accordant_runtime.host.config import (
     shared_values,
 )
 from accordant_runtime.host.creation import create_data, is_created
+from accordant_runtime.host.directory import read_directory
 from accordant_runtime.membership import ClusterError, make_cluster, nodes, parameters
 from accordant_runtime.shared import encode_shared
 from accordant_runtime.storage.count import read_count
@@ -56,6 +58,7 @@ from accordant_runtime.types import by_spec_name
 HOST = "127.0.0.1"
 _LOWEST, _HIGHEST = 12_000, 32_000
 _TRIES = 100
+ADMIN = "admin"
 CLIENT = "client"
 """The name of the client that has a certificate."""
 
@@ -140,7 +143,9 @@ def configure(
         old = read_config(layout.config) if layout.config.exists() else None
         if old is not None:
             roles = {node.id: node.role for node in old.nodes.values()}
-            if (old.protocol, roles) != (module.PROTOCOL, members):
+            founders = {node.id: node.role for node in old.founders.values()}
+            fits = founders == members or Counter(roles.values()) == Counter(members.values())
+            if old.protocol != module.PROTOCOL or not fits:
                 raise ClusterFailure(
                     f"{layout.directory} has a cluster of {old.protocol} with the nodes "
                     f"{', '.join(roles)}; use another directory"
@@ -152,6 +157,8 @@ def configure(
                     "use another directory"
                 )
             _check_generated(layout, old)
+            old = _without_removed(layout, old)
+            members = {id: role for id, role in roles.items() if id in old.nodes}
         _check_room(layout, members)
         given = constants_by_node(module, members, constants)
         if old is not None:
@@ -168,6 +175,7 @@ def configure(
                 role,
                 *addresses[id],
                 constants={name: v for name, v in given[id].items() if v is not None},
+                join=old is not None and old.nodes[id].join,
             )
             for id, role in members.items()
         }
@@ -179,6 +187,7 @@ def configure(
             files,
             require_init=old is None or old.require_init,
             shared=_shared(module, asked, layout, old, shared or {}),
+            removed={} if old is None else old.removed,
         )
         for id in members:
             config.constants(module, id)  # a mistake is told here, not in the log of a node
@@ -190,6 +199,43 @@ def configure(
         raise ClusterFailure(str(error)) from None
     except OSError as error:
         raise ClusterFailure(unusable(layout.directory, error)) from None
+    return config
+
+
+def _without_removed(layout: Layout, config: ClusterConfig) -> ClusterConfig:
+    """Return a config in which the nodes are removed that any node has stored as removed."""
+    stored = filter(None, (read_directory(layout.data(id)) for id in config.nodes))
+    gone = {id for directory in stored for id, entry in directory.entries.items() if entry.removed}
+    nodes = {id: node for id, node in config.nodes.items() if id not in gone}
+    removed = {id: node for id, node in config.everyone.items() if id not in nodes}
+    return replace(config, nodes=nodes, removed=removed)
+
+
+def new_node(
+    module: Module,
+    layout: Layout,
+    config: ClusterConfig,
+    id: NodeId,
+    role: str,
+    constants: Mapping[str, object],
+) -> ClusterConfig:
+    """Create a joiner's data and certificate, and return the config that has it."""
+    roles = {node.id: node.role for node in config.everyone.values()} | {id: role}
+    given = constants_by_node(module, roles, {id: constants})[id]
+    with ExitStack() as stack:
+        for node in config.nodes.values():  # one that is down will want its ports again
+            for address in (node.address, node.clients, node.metrics):
+                _free(stack, address)
+        first, second, third = (_free(stack, None) for _ in range(3))
+    given = {name: value for name, value in given.items() if value is not None}
+    node = NodeConfig(id, role, first, second, third, given, join=True)
+    config = replace(config, nodes={**config.nodes, id: node})
+    config.constants(module, id)
+    _check_room(layout, [id])
+    if config.tls is not None:
+        _certificates(layout, [id])
+    if not is_created(layout.data(id)):
+        create_data(module, id, config, layout.data(id))
     return config
 
 
@@ -348,6 +394,8 @@ def _certificates(layout: Layout, members: Iterable[NodeId]) -> TlsFiles:
                 certificates.make_node(directory, id)
         if not files.certificate(CLIENT).exists():
             certificates.make_client(directory, CLIENT)
+        if not files.certificate(ADMIN).exists():
+            certificates.make_admin(directory, ADMIN)
     except certificates.CertificateError as error:
         raise ClusterFailure(str(error)) from None
     return files

@@ -32,6 +32,7 @@ State: TypeAlias = Literal["down", "starting", "up", "paused", "died"]
 
 ANSWER_SECONDS: Final = 30.0
 STOP_SECONDS: Final = 10.0
+_REFUSED: Final = 2
 _LOG_LINES: Final = 8
 _LOG_BYTES: Final = 8192
 
@@ -60,6 +61,8 @@ class NodeProcess:
         self.starts = 0
         self.doomed = False
         """Whether it is expected to die by itself."""
+        self.leaving = False  # it is being removed, and stops when it hears of that
+        self._stale = False  # its cluster file has changed while it was starting
         self.exit_code: int | None = None
         self._changed = changed
         self._told = told
@@ -130,6 +133,7 @@ class NodeProcess:
         on_purpose = self._ended_on_purpose  # and not only since the line broke: it was dying then
         self.exit_code = await process.wait()
         on_purpose = on_purpose and self.exit_code <= 0  # a node that has failed says so
+        on_purpose = on_purpose or (self.leaving and self.exit_code == _REFUSED)
         writer.close()
         with suppress(ConnectionError):
             await writer.wait_closed()
@@ -147,6 +151,8 @@ class NodeProcess:
         if report.kind == "ready":
             if self.state == "starting":
                 self._set("up")
+            if self._stale:
+                self.reload()
             if not self._ready.done():
                 self._ready.set_result(None)
         elif report.kind == "output":
@@ -211,6 +217,13 @@ class NodeProcess:
         """Wait until there is no process."""
         if self._watcher is not None:
             await asyncio.shield(self._watcher)
+
+    def reload(self) -> None:
+        """Have the node read its cluster file again, as soon as it can."""
+        self._stale = self.state not in ("up", "paused")
+        if not self._stale and self._process is not None:
+            with suppress(ProcessLookupError):
+                self._process.send_signal(signal.SIGHUP)
 
     def shift_clock(self, shift: float) -> None:
         """Have later lives begin with a clock that is set by so many seconds more."""

@@ -33,13 +33,15 @@ class Link:
         self._dialing: set[asyncio.Task[None]] = set()
         self._closed = False
         self._server: asyncio.Server | None = None
+        self.entrance: Address
 
     async def open(self) -> Address:
         """Begin to listen, at a free port; return where."""
         loop = asyncio.get_running_loop()
         self._server = await loop.create_server(lambda: _Side(self, self.dialer), "127.0.0.1", 0)
         port: int = self._server.sockets[0].getsockname()[1]
-        return Address("127.0.0.1", port)
+        self.entrance = Address("127.0.0.1", port)
+        return self.entrance
 
     async def close(self) -> None:
         """Close all connections, and listen no more."""

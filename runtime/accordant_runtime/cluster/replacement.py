@@ -22,6 +22,7 @@ from accordant_runtime.contract import Module, NodeId, Role, Write, clock_drift,
 from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
 from accordant_runtime.host.identity import identity
 from accordant_runtime.kv.succession import inherited, is_raft, newest
+from accordant_runtime.roster import reconfigurable
 from accordant_runtime.storage.acquaintances import Acquaintances, write_notes
 from accordant_runtime.storage.copying import link_files, sync_files
 from accordant_runtime.storage.directory import StorageError
@@ -53,7 +54,7 @@ def replace(layout: Layout, module: Module, nodes: Iterable[str]) -> NodeId:
                 stack.enter_context(closing(store))
                 logs[id] = store.load()
             servers = {id: _code(module, config, id, log) for id, log in logs.items()}
-            first = newest(servers)
+            first = _source(module, servers)
             names = disks | {id: token_hex(8) for id in lost}
             fresh = {id: fresh_data(layout, id) for id in lost}
             for id, path in fresh.items():
@@ -87,17 +88,44 @@ def _others(
             f"{_BACKUP}, or start a new cluster"
         )
     others = {id: layout.data(id) for id in config.nodes if id not in lost}
-    if 2 * len(others) <= len(config.nodes):
-        raise ClusterFailure(
-            f"only {len(others)} of {len(config.nodes)} nodes would remain, which is not a "
-            f"majority and may lack acknowledged writes: {_BACKUP}"
-        )
+    if not others or not reconfigurable(module):
+        _require_majority(others, config.nodes)
     for id, data in others.items():
         if not (data / DATABASE).exists():
             raise ClusterFailure(
                 f"{data} has no data; if the disk of {id} is also lost, name that node too"
             )
     return others
+
+
+def _require_majority(others: Collection[NodeId], voters: Collection[NodeId]) -> None:
+    left = sum(id in others for id in voters)
+    if 2 * left <= len(voters):
+        raise ClusterFailure(
+            f"only {left} of {len(voters)} nodes would remain, which is not a "
+            f"majority and may lack acknowledged writes: {_BACKUP}"
+        )
+
+
+def _source(module: Module, servers: Mapping[NodeId, Any]) -> NodeId:
+    """Return the server to copy: it has the newest log, and also the newest configuration.
+
+    The others must be a majority of that configuration's voters. A configuration that only lost
+    nodes knew differs from it by one voter at most, so each of its majorities has a survivor.
+    """
+    if not reconfigurable(module):
+        return newest(servers)
+    order = sorted(
+        servers, key=lambda id: (servers[id].stamp.term, servers[id].stamp.index), reverse=True
+    )
+    latest, first = servers[order[0]], newest({id: servers[id] for id in order})
+    _require_majority(servers, latest.voters)
+    if servers[first].stamp != latest.stamp:
+        raise ClusterFailure(
+            "the nodes were stopped during an election or a change of members. Let them run until "
+            "they have a leader, and then try again"
+        )
+    return first
 
 
 def _disks(directories: Mapping[NodeId, Path]) -> dict[NodeId, str]:

@@ -266,11 +266,13 @@ async def _disturb(
     possible = set(possible_faults(cluster.module))
     if result.random and options.application == APPLICATION:
         possible.remove("full disk")  # only an application looks at the free space
+    if result.random:
+        possible.discard("members")  # random requests change the configuration themselves
     faults = [fault for fault in options.faults if fault in possible]
     if not faults:
         raise ClusterFailure(
-            "none of the faults applies: `clock` needs a spec without clocks, and `full disk` an "
-            "application"
+            "none of the faults applies: `clock` needs a spec without clocks, `full disk` an "
+            "application, and `members` the key-value store on a Raft that can change them"
         )
     nemesis = Nemesis(
         cluster,
@@ -279,6 +281,7 @@ async def _disturb(
         length=options.length,
         faults=faults,
         load=load if isinstance(load, Load) else None,
+        seconds=options.seconds,
     )
     try:
         async with asyncio.TaskGroup() as group:
@@ -291,6 +294,7 @@ async def _disturb(
     except ExceptionGroup as errors:
         raise errors.exceptions[0] from None
     result.faults = dict(sorted(nemesis.counts.items()))
+    result.stuck = nemesis.stuck
 
 
 async def _pass(

@@ -27,7 +27,7 @@ from accordant_runtime.host.config import (
     NodeConfig,
     parse_address,
 )
-from accordant_runtime.roster import fixed_roles, refusal
+from accordant_runtime.roster import fixed_roles, reconfigurable, refusal
 from accordant_runtime.storage.directory import StorageError, unusable
 from accordant_runtime.wire.directory import Entry
 
@@ -114,9 +114,11 @@ def combine(module: Module, config: ClusterConfig, known: Directory) -> ClusterC
         node = everyone.get(id) or NodeConfig(
             id, entry.role, address_of(entry.address) or NOWHERE, address_of(entry.clients)
         )
-        constants = node.constants or ({} if id == known.node else entry.constants)
+        constants = node.constants if id in everyone else entry.constants
         everyone[id] = replace(node, join=entry.join, constants=constants)
-    gone = config.removed.keys() | {id for id, entry in known.entries.items() if entry.removed}
+    gone = {id for id, entry in known.entries.items() if entry.removed}
+    # A file must not silence a node that may still be a voter.
+    gone |= config.removed.keys() - (known.entries.keys() if reconfigurable(module) else set())
     declared = module.CLUSTER_FIELDS.keys() | shared_fields(module).keys()
 
     def settings(stored: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:

@@ -69,7 +69,6 @@ from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
 from accordant_runtime.large import LARGE, large_parts
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
-from accordant_runtime.roster import open_roles
 from accordant_runtime.storage.count import CountFile, read_count
 from accordant_runtime.storage.directory import StorageError, is_full
 from accordant_runtime.storage.store import Identity, OtherVersion, SqliteStore, Store, notes_of
@@ -236,8 +235,7 @@ class Host:
         self._listener = listener
         module, options = self.module, self.options
         told = options.join or self.config.join
-        asks = told or (open_roles(module) and not self._file.require_init)
-        if asks and joining.is_empty(self._data):
+        if (told or not self._file.require_init) and joining.is_empty(self._data):
             place = self.id, self._file, self._data, self.logger
             await joining.join(module, *place, insist=told, open_store=self._open_store)
         self._configure(effective(module, self._file, self._data, self.id))

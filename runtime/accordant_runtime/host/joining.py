@@ -103,8 +103,8 @@ async def join(
     insist = insist or own.join
     if insist and own.role not in open_roles(module):
         raise ConfigError(f"{id} cannot join: {refusal(module, own.role)}")
-    if not insist and config.path is None:
-        return False  # a program has made the config, and knows its cluster
+    if not insist and (config.path is None or not open_roles(module)):
+        return False  # a program that has made the config knows its cluster
     views = await _survey(config, id, logger, JOIN_SECONDS if insist else 0.0)
     if not views:
         return False
@@ -146,7 +146,12 @@ async def join(
 
 async def _survey(config: ClusterConfig, id: NodeId, logger: Any, seconds: float) -> list[View]:
     """Return the views of the file's other nodes. With `seconds`, wait for one, or fail."""
-    tls = None if config.tls is None else dial_context(config.tls, id)
+    try:
+        tls = None if config.tls is None else dial_context(config.tls, id)
+    except ConfigError:
+        if seconds:
+            raise
+        return []  # data may be created before the certificates
     problems: dict[NodeId, str] = {}
 
     async def ask(node: NodeConfig) -> View | None:

@@ -42,7 +42,7 @@ from accordant_runtime.host.directory import (
 from accordant_runtime.host.disks import Disks
 from accordant_runtime.host.identity import identity, shared
 from accordant_runtime.host.peers import Peers
-from accordant_runtime.roster import open_roles, refusal
+from accordant_runtime.roster import open_roles, reconfigurable, refusal
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.wire.directory import Entry, encode_directory
 from accordant_runtime.wire.frames import FrameError
@@ -198,12 +198,6 @@ class Members:
 
     def remove(self, id: NodeId) -> None:
         """Remove a node for ever; `ConfigError` if it cannot be removed."""
-        self._check_removal(id)
-        entries = self.directory.entries
-        entries = entries | {id: structs.replace(entries[id], removed=True)}
-        self._update(structs.replace(self.directory, entries=entries), {})
-
-    def _check_removal(self, id: NodeId) -> None:
         entry, module = self.directory.entries.get(id), self._node.module
         if entry is None:
             raise ConfigError(f"no node is called `{id}`")
@@ -211,6 +205,8 @@ class Members:
             raise ConfigError(f"{id} cannot be removed: {refusal(module, entry.role)}")
         if reconfigurable(module) and id in {*self._node.code.voters, *self._node.code.learners}:
             raise ConfigError(f"{id} is in Raft's configuration; use `accordant members remove`")
+        entries = self.directory.entries | {id: structs.replace(entry, removed=True)}
+        self._update(structs.replace(self.directory, entries=entries), {})
 
     def reload(self) -> None:
         """Read the cluster file again; `ConfigError`, with nothing changed, if it does not fit."""
@@ -221,8 +217,6 @@ class Members:
             raise ConfigError(problem)
         if id not in file.everyone:
             raise ConfigError(f"the file lacks this node; {_BY_FILE}")
-        for gone in file.removed.keys() & self.config.nodes.keys():
-            self._check_removal(gone)
         config, owners = combine(module, file, self.directory), self.directory.zero
         config.cluster(module)
         if _settings(module, config, id, owners) != _settings(module, self.config, id, owners):
@@ -283,15 +277,6 @@ class Members:
             if joined or left:
                 node.logger.info("members changed", joined=joined, removed=left)
                 self._changed(config)
-
-
-def reconfigurable(module: Module) -> bool:
-    """Whether a module has the requests and variables of Raft's membership changes."""
-    requests, variables = {"AddLearner", "Promote", "Remove", "Transfer"}, {"voters", "learners"}
-    variables |= {"term", "leads", "adopters"}
-    return requests <= module.REQUESTS.keys() and all(
-        variables <= role.VARIABLES.keys() for role in module.ROLES.values()
-    )
 
 
 def _settings(module: Module, config: ClusterConfig, id: NodeId, owners: zero.Owners) -> object:

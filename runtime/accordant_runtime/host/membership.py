@@ -9,9 +9,9 @@ import msgspec
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.identity import shared
 from accordant_runtime.host.joining import Raft, View
-from accordant_runtime.host.members import Members, reconfigurable
+from accordant_runtime.host.members import Members
 from accordant_runtime.host.sessions import Call
-from accordant_runtime.roster import fixed_roles, refusal
+from accordant_runtime.roster import fixed_roles, reconfigurable, refusal
 from accordant_runtime.wire.hello import briefly
 
 

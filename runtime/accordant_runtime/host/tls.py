@@ -36,9 +36,9 @@ def dial_context(files: TlsFiles, node: NodeId) -> ssl.SSLContext:
     return _context(ssl.PROTOCOL_TLS_CLIENT, files, node)
 
 
-def client_context(files: TlsFiles, name: str) -> ssl.SSLContext:
+def client_context(files: TlsFiles, name: str, kind: str = CLIENT) -> ssl.SSLContext:
     """Return the context of the client, administrator or node whose certificate is `name`.pem."""
-    return _context(ssl.PROTOCOL_TLS_CLIENT, files, name, "client")
+    return _context(ssl.PROTOCOL_TLS_CLIENT, files, name, kind)
 
 
 def _context(protocol: Any, files: TlsFiles, node: NodeId, kind: str = NODE) -> ssl.SSLContext:

@@ -59,7 +59,9 @@ def earlier_config(
         source, target = new.ROLES[node.role], old.ROLES[node.role]
         stored = facts.get("constants", {}) if node.role == config.nodes[id].role else {}
         constants = {spec_name(target, name): data for name, data in stored.items()}
-        given, shapes = config.constants(new, node.id), down.source.constants(source)
+        needed = node.id == id or hasattr(old, "broken_assumptions")
+        given = config.constants(new, node.id) if needed else {}
+        shapes = down.source.constants(source)
         for argument, shape in down.target.constants(target).items():
             name = spec_name(target, argument)
             if (own := source.VARIABLES.get(name)) in given:

@@ -1,0 +1,66 @@
+"""The options of `accordant members`."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Callable
+from pathlib import Path
+
+from accordant.command.arguments import Parser, seconds
+
+_COMMANDS = (
+    ("list", "show all nodes that are or were members"),
+    ("add", "wait for a node that was started with --join; in Raft, make it a voter"),
+    ("promote", "make a learner a voter, once it has caught up"),
+    ("remove", "remove a node for ever; it stops if it is running"),
+    ("replace", "add a node that was started with --join, and remove another"),
+    ("transfer", "make a voter the leader"),
+)
+
+
+def add_members(
+    commands: argparse._SubParsersAction[Parser], run: Callable[[argparse.Namespace], int]
+) -> None:
+    """Add `members` to the commands of a parser."""
+    parser = commands.add_parser(
+        "members",
+        help="list and change the members of a running cluster",
+        description=(
+            "Change the members while the cluster serves. Exit code 0: done; 2: impossible or not "
+            "permitted; 3: not done in time, and the command can be repeated."
+        ),
+    )
+    kinds = parser.add_subparsers(
+        required=True, metavar="WHAT", dest="what", parser_class=type(parser)
+    )
+    for what, text in _COMMANDS:
+        kind = kinds.add_parser(what, help=text, description=text[0].upper() + text[1:] + ".")
+        if what == "list":
+            kind.flag("--json", "print the members as JSON")
+        else:
+            kind.add_argument("node", metavar="OLD" if what == "replace" else "NODE")
+        if what == "replace":
+            kind.add_argument("new", metavar="NEW")
+        if what == "add":
+            kind.flag("--learner", "in Raft, leave it a learner, which has no vote")
+        kind.add_argument(
+            "--cluster",
+            type=Path,
+            default=Path("cluster.toml"),
+            metavar="FILE",
+            help="a cluster file with at least one running node (default cluster.toml)",
+        )
+        kind.add_argument(
+            "--certificate",
+            default="admin",
+            metavar="ADMIN",
+            help="under TLS, the name given to `accordant certs admin` (default admin)",
+        )
+        kind.add_argument(
+            "--timeout",
+            type=seconds,
+            default=60.0,
+            metavar="S",
+            help="time limit for each stage of a change (default 60)",
+        )
+    parser.set_defaults(run=run)
