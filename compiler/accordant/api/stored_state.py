@@ -10,7 +10,7 @@ from typing import Final
 from accordant_runtime.checking.abstraction import CheckingError, Foreign
 from accordant_runtime.checking.stored import evaluate_stored
 from accordant_runtime.contract import Module, NodeId
-from accordant_runtime.host.config import ClusterConfig
+from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.restarts import volatile_variables
 from accordant_runtime.host.upgrade import TYPES_ONLY, Preview, UpgradeRefused
 
@@ -33,27 +33,22 @@ class StoredStateCheck:
     spec: Path | None = None
     accepted: Collection[str] = ()
 
-    def __call__(self, config: ClusterConfig, nodes: Mapping[NodeId, Preview]) -> str:
+    def __call__(self, nodes: Mapping[NodeId, Preview]) -> str:
         """Return what was checked, in words; `UpgradeRefused` if a property is violated."""
         module = self.module
         if self.spec is None and not (self.path.parent / module.SPEC).exists():
             return f"{TYPES_ONLY}, because the spec was not found; name it with --spec"
         model = compile_spec_of(module, self.path, self.spec, "name its spec with --spec").model
-        cluster = next(iter(nodes.values())).cluster
-        fresh = {
-            id: module.ROLES[node.role](id, cluster, (), **config.constants(module, id))
-            for id, node in config.nodes.items()
-        }
-        volatile = {
-            code.ROLE: volatile_variables(
-                module, cluster, id, code.ROLE, config.constants(module, id)
-            )
-            for id, code in fresh.items()
-        }
-        code = fresh | {id: preview.code for id, preview in nodes.items()}
+        _, cluster, config = next(iter(nodes.values()))
         results: dict[str, bool] = {}
 
         def evaluate() -> None:
+            code, volatile = {}, {}
+            for id, node in config.everyone.items():
+                constants = config.constants(module, id)
+                code[id] = module.ROLES[node.role](id, cluster, (), **constants)
+                volatile[node.role] = volatile_variables(module, cluster, id, node.role, constants)
+            code |= {id: preview.code for id, preview in nodes.items()}
             for only in (None,) if nodes.keys() == code.keys() else nodes:
                 for name, holds in evaluate_stored(model, module, cluster, code, only, volatile):
                     results[name] = holds and results.get(name, True)
@@ -63,7 +58,7 @@ class StoredStateCheck:
             limited(SECONDS, evaluate)
         except OutOfTime:
             incomplete = f"; stopped after {SECONDS:g} s"
-        except (CheckingError, Foreign) as error:
+        except (CheckingError, ConfigError, Foreign) as error:
             incomplete = f"; stopped early: {error}"
         violated = [name for name, holds in results.items() if not holds]
         if refused := [name for name in violated if name not in self.accepted]:

@@ -92,6 +92,6 @@ def _override(module: Module, config: ClusterConfig, options: argparse.Namespace
 
         accepted = options.accept_violation or ()
         check = StoredStateCheck(module, options.module, options.spec, accepted)
-        checked = check(config, {id: preview(module, id, config, data)})
+        checked = check({id: preview(module, id, config, data)})
         logger = node_logger(id)  # an override is logged at every level
         migrate(module, id, config, data, logger=logger, override=checked)

@@ -142,7 +142,7 @@ class Versions:
                 try:
                     previews = await asyncio.to_thread(previews_of, layout, module, config)
                     if None in proofs:
-                        override = check_previews(config, previews, options)
+                        override = check_previews(previews, options)
                         self._note(f"override: checked {override}")
                     begin()
                 except Exception:

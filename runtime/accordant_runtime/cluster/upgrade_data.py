@@ -39,7 +39,7 @@ from accordant_runtime.storage.store import DATABASE
 from accordant_runtime.types import Types, spec_name
 from accordant_runtime.versions import Upgrade, upgrade_from
 
-Check: TypeAlias = Callable[[ClusterConfig, Mapping[NodeId, Preview]], str]
+Check: TypeAlias = Callable[[Mapping[NodeId, Preview]], str]
 """Checks stored state and returns how, in words, or raises `StorageError`."""
 
 
@@ -74,23 +74,24 @@ def refusing(layout: Layout) -> Iterator[None]:
 
 def adapted(config: ClusterConfig, module: Module, options: UpgradeOptions) -> ClusterConfig:
     """Return a config with the constants that `module` has; `ConfigError` if one is missing."""
-    roles = {id: node.role for id, node in config.nodes.items()}
+    roles = {id: node.role for id, node in config.everyone.items()}
     if config.protocol != module.PROTOCOL or not module.ROLES.keys() >= set(roles.values()):
         config.cluster(module)  # which says what is wrong
     given, types, nodes = constants_by_node(module, roles, options.constants), Types(module), {}
-    for id, node in config.nodes.items():
+    for id, node in config.everyone.items():
         class_ = module.ROLES[node.role]
         names = {n for name in types.constants(class_) for n in (name, spec_name(class_, name))}
         constants = _only(node.constants, names) | given[id]
         nodes[id] = replace(node, constants={n: v for n, v in constants.items() if v is not None})
     found = replace(
         config,
-        nodes=nodes,
+        nodes=_only(nodes, config.nodes),
+        removed=_only(nodes, config.removed),
         parameters={**_only(config.parameters, module.CLUSTER_FIELDS), **options.parameters},
         shared=_only(config.shared, shared_fields(module)) | shared_data(module, options.shared),
     )
     found.cluster(module)
-    for id in nodes:
+    for id in found.nodes:
         found.constants(module, id)
     return found
 
@@ -155,13 +156,11 @@ def with_data(layout: Layout, config: ClusterConfig) -> list[NodeId]:
     return [id for id in config.nodes if (layout.data(id) / DATABASE).exists()]
 
 
-def check_previews(
-    config: ClusterConfig, previews: Mapping[NodeId, Preview], options: UpgradeOptions
-) -> str | None:
+def check_previews(previews: Mapping[NodeId, Preview], options: UpgradeOptions) -> str | None:
     """Return the override for migrations that have no proof, after its check."""
     if not options.unproved:
         return None
-    return options.check(config, previews) if options.check and previews else TYPES_ONLY
+    return options.check(previews) if options.check and previews else TYPES_ONLY
 
 
 def previews_of(layout: Layout, module: Module, config: ClusterConfig) -> dict[NodeId, Preview]:
@@ -212,7 +211,7 @@ def upgrade_what_is_down(layout: Layout, module: Module, options: UpgradeOptions
             require_proof(upgrade, override=options.unproved)
         previews = previews_of(layout, module, config)
         unproved = any(upgrade.proved is None for upgrade in upgrades)
-        override = check_previews(config, previews, options) if unproved else None
+        override = check_previews(previews, options) if unproved else None
         save_config(layout, upgrades)
         write_config(layout.config, config)
         done = [id for id in config.nodes if migrate_node(layout, module, config, id, override)]

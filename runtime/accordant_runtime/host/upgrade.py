@@ -18,6 +18,7 @@ from typing import Any, Final, NamedTuple
 from accordant_runtime.contract import Module, NodeId, Role, Write, legacy_hash, pausing
 from accordant_runtime.host import zero
 from accordant_runtime.host.config import ClusterConfig, ConfigError
+from accordant_runtime.host.directory import effective
 from accordant_runtime.host.identity import identity
 from accordant_runtime.host.restarts import PAUSED, TIMERS, WHOLE, beginning
 from accordant_runtime.host.upgrade_history import VERSIONS, earlier_config, history, left
@@ -45,10 +46,11 @@ class UpgradeRefused(StorageError):
 
 
 class Preview(NamedTuple):
-    """A stopped node as a module would start it, and its `Cluster`."""
+    """A stopped node as a module would start it, with its `Cluster` and its config."""
 
     code: Role
     cluster: Any
+    config: ClusterConfig
 
 
 def pending(module: Module, data: Path) -> Upgrade | None:
@@ -73,7 +75,7 @@ def migrate(
     An upgrade that is not proved needs `override`, which says how the state was checked, and is
     logged and recorded. Raises `StorageError` and `ConfigError`; the data is then unchanged.
     """
-    _require_node(config, id)
+    config = _effective(module, config, data, id)
     stored = _stored(module, data)
     upgrade = _upgrade(module, data, stored)
     if upgrade is None:
@@ -101,7 +103,7 @@ def migrate(
 
 def preview(module: Module, id: NodeId, config: ClusterConfig, data: Path) -> Preview:
     """Return a stopped node as `module` would start it, without changing its data."""
-    _require_node(config, id)
+    config = _effective(module, config, data, id)
     stored = _stored(module, data)
     upgrade = _upgrade(module, data, stored)
     if upgrade is not None:
@@ -126,7 +128,7 @@ def roll_back(
     That is `to`, by default the one that the data was migrated from; return the upgrade from it.
     A rollback that is not proved needs `override`. Raises as `migrate` does.
     """
-    _require_node(config, id)
+    config = _effective(module, config, data, id)
     stored = _stored(module, data)
     done = _upgrade(module, data, stored)
     if done is not None:
@@ -173,9 +175,11 @@ def require_rollback(upgrade: Upgrade, *, override: bool) -> None:
         )
 
 
-def _require_node(config: ClusterConfig, id: NodeId) -> None:
+def _effective(module: Module, config: ClusterConfig, data: Path, id: NodeId) -> ClusterConfig:
+    config = effective(module, config, data, id)
     if id not in config.nodes:
         raise ConfigError(f"no node is called `{id}`; there are: {', '.join(config.nodes)}")
+    return config
 
 
 def _stored(module: Module, data: Path) -> Mapping[str, str]:
@@ -208,11 +212,11 @@ class _Side:
         self.module, self.id, self.role = module, id, config.nodes[id].role
         self.identity = replace(identity(module, config, id), zero=owners, earlier="")
         self.cluster = zero.arrange(module, config.cluster(module), json.loads(owners or "{}"))
-        self.constants = config.constants(module, id)
+        self.config, self.constants = config, config.constants(module, id)
 
     def code(self, rows: list[Write]) -> Preview:
         code = self.module.ROLES[self.role](self.id, self.cluster, rows, **self.constants)
-        return Preview(code, self.cluster)
+        return Preview(code, self.cluster, self.config)
 
     def check_restart(self, notes: Mapping[Any, Any]) -> None:
         """Raise `StorageError` if the node could not start again in this version."""
@@ -302,7 +306,7 @@ class _Conversion:
                     found[timer] = note
             elif key not in (PAUSED, TIMERS) and (pauses or key != WHOLE):
                 found[key] = note  # without the first two, a graceful stop counts as a crash
-        roles = {node.id: node.role for node in self._config.nodes.values()}
+        roles = {node.id: node.role for node in self._config.everyone.values()}
         convert_outboxes(found, self._upgrade, roles, self._source.id, forward=self._forward)
         return found
 

@@ -10,7 +10,8 @@ from typing import Any, Final
 
 from accordant_runtime.contract import NodeId
 from accordant_runtime.conversion import Unrepresentable
-from accordant_runtime.host.config import ClusterConfig, constants_by_node, shared_data
+from accordant_runtime.host.config import ClusterConfig, ConfigError, constants_by_node, shared_data
+from accordant_runtime.roster import fixed_roles
 from accordant_runtime.shared import shared_constants
 from accordant_runtime.types import spec_name
 from accordant_runtime.versions import Upgrade
@@ -44,6 +45,12 @@ def earlier_config(
     in the old identity of the node `id`.
     """
     new, old, down = upgrade.new, upgrade.old, upgrade.down
+    for node in config.everyone.values():
+        if node.role in fixed_roles(old) and (node.join or node.id in config.removed):
+            raise ConfigError(
+                f"{node.id} has joined or left, and the version {upgrade.sha256[:12]} does not "
+                f"allow that for a {node.role}"
+            )
     facts, cluster = json.loads(described or "{}"), config.cluster(new)
     known = {**facts.get("parameters", {}), **config.parameters}
     ours, shared = shared_constants(new), {}

@@ -76,7 +76,7 @@ class Dialects:
                 theirs = json.loads(before["zero"] or "{}") if before else owners
                 facts = shared(old, cluster, earlier, theirs)
             except ConfigError as error:
-                logger.warning("cannot talk to older peers", version=version, reason=str(error))
+                logger.info("cannot talk to older peers", version=version, reason=str(error))
                 continue
             strict = bool(assumed(old, cluster))
             self._known[version] = Dialect(version, self.codec.shift(version), facts, strict)
