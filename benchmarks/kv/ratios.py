@@ -31,6 +31,8 @@ from benchmarks.kv.systems import ROOT, Accordant, Etcd, PySyncObj, System, free
 from benchmarks.kv.wires import Resp
 
 CALLERS: Final = 50
+_SOONEST: Final = 0.1
+"""No election is faster: a follower waits 150 ms from a heartbeat, which is at most 50 ms old."""
 THIS: Final = "Accordant"
 Rates = dict[str, dict[str, list[float]]]
 """By case and system, one per round."""
@@ -117,16 +119,20 @@ def replicated_class(options: argparse.Namespace, directory: Path) -> str:
     return table("calls per second", rates)
 
 
-async def _outage(module: Path, directory: Path, kill: bool) -> float:
-    """Return the seconds until a follower acknowledges a write, after a fault of the leader."""
+async def _outage(module: Path, directory: Path, kill: bool) -> float | None:
+    """Return the seconds from a fault of the leader to a write; None if it missed the leader."""
     app = "accordant_runtime.kv.service:application"
     async with Cluster(module, data=directory, app=app, trace=False) as cluster:
         addresses = {
             id: (at.host, at.port) for id in cluster.members for at in [cluster.clients(id)]
         }
+        await cluster.connected()
         for address in addresses.values():
             await fill(address, Resp)
-        leader = (await cluster.variables(cluster.members[0]))["leads"]
+        views = [await cluster.variables(id) for id in cluster.members]
+        leader, term = views[0]["leads"], views[0]["term"]
+        if leader is None or any((v["leads"], v["term"]) != (leader, term) for v in views):
+            return None
         followers = [id for id in cluster.members if id != leader]
         began = time.perf_counter()
         if kill:
@@ -134,7 +140,8 @@ async def _outage(module: Path, directory: Path, kill: bool) -> float:
         else:  # the leader can still send
             await asyncio.gather(*(cluster.clog(id, leader) for id in followers))
         await first_write([addresses[id] for id in followers], Resp, 30.0)
-        return time.perf_counter() - began
+        seconds = time.perf_counter() - began
+        return seconds if seconds >= _SOONEST else None
 
 
 def partition(options: argparse.Namespace, directory: Path) -> str:
@@ -142,8 +149,13 @@ def partition(options: argparse.Namespace, directory: Path) -> str:
     faults: Mapping[str, bool] = {"killed leader": True, "leader that cannot receive": False}
     times = defaultdict(list)
     for number, (_, name) in enumerate(product(range(options.rounds), faults)):
-        outage = _outage(options.module, directory / str(number), faults[name])
-        times[name].append(asyncio.run(outage))
+        for attempt in range(5):
+            place = directory / f"{number}-{attempt}"
+            if (seconds := asyncio.run(_outage(options.module, place, faults[name]))) is not None:
+                times[name].append(seconds)
+                break
+        else:
+            raise LoadError("the leader keeps changing by itself")
     killed = median(times["killed leader"])
     rows = (
         f"| {name} | {median(found):.2f} s | {max(found):.2f} s | {median(found) / killed:.2f} |"
