@@ -36,6 +36,7 @@ ARGUMENTS = {
     "python -m benchmarks.kv --profile": "--seconds 0.5",
     "nice -n -5 python -m benchmarks.kv.large": "20000 100",
     "python -m benchmarks.kv.image": "100000",
+    "python -m benchmarks.kv.ratios": "--seconds 0.2 --rounds 1",
     "python -m benchmarks.editor": "--names 2",
     "python -m benchmarks.scaling": "--sizes 3",
     "python -m accordant": "--version",

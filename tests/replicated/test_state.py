@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, OrderedDict, defaultdict, deque, namedtuple
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, make_dataclass
 from functools import cached_property
 from typing import Any
 
@@ -54,6 +54,17 @@ def test_containers_order_and_sharing_survive() -> None:
 def test_the_sharing_of_immutable_values_is_not_state() -> None:
     one = (1, 2)
     assert state.save({"a": [one, one]}) == state.save({"a": [one, tuple(range(1, 3))]})
+
+
+def test_a_field_with_its_default_does_not_count_in_a_comparison() -> None:
+    def compared(value: object) -> bytes:
+        return state.save({"a": [value]}, comparing=True)["a"]
+
+    before = make_dataclass("Job", ["name"])
+    struct = msgspec.defstruct("Job", ["name", ("after", list, []), ("tries", int, 0)])
+    assert compared(before("a")) == compared(Job("a")) == compared(struct("a"))
+    others = Job("a"), Job("b"), Job("a", [1]), struct("a", tries=1), struct("a", tries=False)
+    assert len(set(map(compared, others))) == len(others)
 
 
 @pytest.mark.parametrize("value", [object(), defaultdict(lambda: 1), [open]])

@@ -37,7 +37,7 @@ class Record(msgspec.Struct):
 def digests(machine: ObjectMachine) -> Digests:
     """Return the digests of an object; `PayloadError` if it cannot be encoded."""
     class_ = machine.class_
-    saved = class_.save(machine.instance)
+    saved = class_.save(machine.instance, comparing=True)
     return {
         name: (sha256(one).digest()[:16], name in class_.initial) for name, one in saved.items()
     }

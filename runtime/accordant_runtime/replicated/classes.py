@@ -115,9 +115,11 @@ class Class:
         slots = {name: getattr(instance, name) for name in self._slots if hasattr(instance, name)}
         return {**getattr(instance, "__dict__", {}), **slots}
 
-    def save(self, instance: object) -> dict[str, bytes]:
+    def save(self, instance: object, *, comparing: bool = False) -> dict[str, bytes]:
         """Encode each attribute; one that was deleted is empty. Raises `PayloadError`."""
-        return dict.fromkeys(self.initial, b"") | state.save(self.attributes(instance))
+        return dict.fromkeys(self.initial, b"") | state.save(
+            self.attributes(instance), comparing=comparing
+        )
 
     def restore(self, saved: Mapping[str, bytes]) -> Any:
         """Return a saved instance. Attributes that were added since have their initial values."""

@@ -60,6 +60,20 @@ def _fields(kind: Any) -> tuple[str, ...]:
     return tuple(f.name for f in dataclasses.fields(kind)) if dataclasses.is_dataclass(kind) else ()
 
 
+@cache
+def _defaults(kind: Any) -> dict[str, object]:
+    """Return the defaults of an instance's fields, as payloads fill them in."""
+    if issubclass(kind, msgspec.Struct):
+        given = zip(kind.__struct_fields__[::-1], kind.__struct_defaults__[::-1], strict=False)
+        found = [(name, one, getattr(one, "factory", None)) for name, one in given]
+    else:
+        found = [(f.name, f.default, f.default_factory) for f in dataclasses.fields(kind)]
+    defaults: dict[str, object] = dict.fromkeys(_fields(kind), dataclasses.MISSING)
+    empty: Any = (list, dict, set, tuple, frozenset)
+    return defaults | {name: make() if make in empty else one for name, one, make in found}
+
+
+@cache
 def _is_mutable(kind: Any) -> bool:
     """Whether the identity of such a value matters. Sharing of the others is an accident."""
     config = getattr(kind, "__dataclass_params__", None) or getattr(kind, "__struct_config__", None)
@@ -77,19 +91,19 @@ def _tuple(like: Any, parts: Iterable[object]) -> Any:
     return getattr(like, "_make", tuple)(parts)
 
 
-def _survey(values: Iterable[object]) -> tuple[set[int], bool]:
-    """Return the ids of shared mutable values, and whether there is one of `_SPECIAL`."""
-    seen, shared, special = set[int](), set[int](), False
+def _survey(values: Iterable[object]) -> tuple[set[int], set[Any]]:
+    """Return the ids of shared mutable values, and the types of all values but atoms."""
+    seen, shared, kinds = set[int](), set[int](), set[Any]()
     stack: list[Any] = list(values)
     while stack:
         value = stack.pop()
         kind: Any = type(value)
+        kinds.add(kind)
         if _is_mutable(kind):
             if id(value) in seen:
                 shared.add(id(value))
                 continue
             seen.add(id(value))
-            special = special or kind in _SPECIAL
         if isinstance(value, dict):
             parts: Any = value.values()
         elif isinstance(value, list | tuple | deque):
@@ -98,11 +112,12 @@ def _survey(values: Iterable[object]) -> tuple[set[int], bool]:
             parts = [getattr(value, name, None) for name in _fields(kind)]
         if not _ATOMS.issuperset(map(type, parts)):
             stack += filterfalse(lambda part: type(part) in _ATOMS, parts)
-    return shared, special
+    return shared, kinds
 
 
 class _Flattener:
-    def __init__(self, shared: set[int]) -> None:
+    def __init__(self, shared: set[int], comparing: bool) -> None:
+        self._comparing = comparing
         self._shared = shared
         self._keys: dict[int, tuple[str, int]] = {}
         self._name, self._first = "", 0
@@ -137,20 +152,34 @@ class _Flattener:
             return entries if kind is dict else _Container(kind.__name__, name, entries)
         if isinstance(value, tuple):
             return _tuple(value, map(flat, value))
-        if fields := _fields(kind):
+        fields = _fields(kind)
+        if fields and self._comparing:
+            defaults = _defaults(kind)
+            return {
+                name: flat(part)
+                for name in sorted(fields)
+                if type(part := getattr(value, name)) is not type(defaults[name])
+                or part != defaults[name]
+            }
+        if fields:
             value = copy.copy(value)
             for field in fields:
                 _set(value, field, flat(getattr(value, field)))
         return value
 
 
-def save(attributes: Mapping[str, object]) -> dict[str, bytes]:
-    """Encode each attribute; `PayloadError` names one that cannot be encoded."""
-    shared, special = _survey(attributes.values())
-    flattener, saved = _Flattener(shared), {}
+def save(attributes: Mapping[str, object], *, comparing: bool = False) -> dict[str, bytes]:
+    """Encode each attribute; `PayloadError` names one that cannot be encoded.
+
+    With `comparing`, the bytes are only for a digest. They lack the fields that have their default
+    value, so that adding such a field to a dataclass does not look like a divergence.
+    """
+    shared, kinds = _survey(attributes.values())
+    plain = not shared and not any(k in _SPECIAL or (comparing and _fields(k)) for k in kinds)
+    flattener, saved = _Flattener(shared, comparing), {}
     for name, value in sorted(attributes.items()):
         try:
-            flat = flattener.attribute(name, value) if shared or special else value
+            flat = value if plain else flattener.attribute(name, value)
             saved[name] = encode(flat, keep_order=True)
         except (PayloadError, RecursionError, AttributeError) as error:
             raise PayloadError(f"the attribute `{name}` cannot be saved: {error}") from None
