@@ -26,6 +26,7 @@ from accordant_runtime.types import (
     default,
     frozen_map,
     has_default,
+    inside,
 )
 
 Convert: TypeAlias = Callable[[Any], Any]
@@ -44,8 +45,8 @@ class Conversion:
     """Converts the values of the module `source` to those of the module `target`.
 
     `pairs` maps the classes of messages, requests, outputs, questions and timers to their
-    counterparts; by default these are the ones with the same name. `defaults` has the defaults of
-    fields by class, in addition to those that `target` declares.
+    counterparts; by default these are the ones with the same name. With `options`, a value of `T`
+    corresponds to one of `option T`.
     """
 
     def __init__(
@@ -53,10 +54,11 @@ class Conversion:
         source: Module,
         target: Module,
         pairs: Mapping[type, type] | None = None,
-        defaults: Mapping[type, Mapping[str, object]] | None = None,
+        options: bool = False,
     ) -> None:
         self.source, self.target = Types(source), Types(target)
-        self._defaults = {**field_defaults(target), **(defaults or {})}
+        self._defaults = field_defaults(target)
+        self._options = options
         self._events = {
             one: self.of(self.source.of_class(one), self.target.of_class(other))
             for one, other in (dict(_namesakes(source, target)) if pairs is None else pairs).items()
@@ -102,6 +104,11 @@ class Conversion:
                 return same if item is same else lambda value: tuple(map(item, value))
             case MapShape(), MapShape():
                 return self._map(source, target)
+            case _, OptionShape() if self._options:
+                return self.of(source, target.content)
+            case OptionShape(), _ if self._options:
+                present = self.of(source.content, target)
+                return lambda value: _refuse(value) if value is None else present(value)
             case (ClassShape(), _) | (TupleShape(), _):
                 return _refuse
             case OpaqueShape(), OpaqueShape():
@@ -133,6 +140,16 @@ class Conversion:
             return frozen_map(target, entries.items()) if target.frozen else entries
 
         return convert
+
+
+def is_alike(one: Shape, other: Shape) -> bool:
+    """Whether values of two shapes differ in nothing but the identity of their classes."""
+
+    def outline(shape: Shape) -> object:
+        size = len(shape.parts) if isinstance(shape, TupleShape) else None
+        return type(shape), size, getattr(shape, "names", None)
+
+    return list(map(outline, inside(one))) == list(map(outline, inside(other)))
 
 
 def namesake(name: str, others: tuple[str, ...], own: tuple[str, ...]) -> str | None:

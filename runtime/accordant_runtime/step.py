@@ -163,6 +163,8 @@ ASSERTION_ERRORS: Final = (AssertionError, ValueError, IndexError)
 
 def failed_assertion(code: Role, error: Exception) -> FailedAssertion:
     """Return which assertion of `code` has raised `error`; raise it again if none has."""
+    if (inner := getattr(code, "_inner", None)) is not None:  # a node of mixed versions
+        code = inner.code
     if isinstance(error, IndexError):
         frames = traceback.extract_tb(error.__traceback__)
         module = type(code).deliver.__code__.co_filename

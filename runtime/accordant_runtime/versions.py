@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from types import ModuleType
 from typing import Any, Literal, cast
@@ -21,11 +21,19 @@ from accordant_runtime.contract import (
     Write,
     legacy_hash,
     optional_table,
-    shared_fields,
 )
-from accordant_runtime.conversion import Conversion, Convert, Unrepresentable
+from accordant_runtime.conversion import Conversion, Unrepresentable
 from accordant_runtime.shared import shared_constants
-from accordant_runtime.types import ListShape, MapShape, SetShape, Shape, by_argument, by_spec_name
+from accordant_runtime.types import (
+    ListShape,
+    MapShape,
+    SetShape,
+    Shape,
+    Types,
+    by_argument,
+    by_spec_name,
+    spec_name,
+)
 
 
 class MigrationError(AccordantError):
@@ -84,8 +92,8 @@ class Upgrade:
     ) -> list[Write]:
         """Return all rows of a node's store in the new version, from all those of the old one.
 
-        `cluster` and `constants` are the new version's; `old` has the old version's, if these do not
-        follow from them. Raises `MigrationError`.
+        `cluster` and `constants` are the new version's; `old` has the old version's, where these
+        do not follow from them. Raises `MigrationError`.
         """
         return self._move("upgrade", role, node, cluster, constants, rows, old)
 
@@ -100,6 +108,39 @@ class Upgrade:
     ) -> list[Write]:
         """Return all rows in the old version, from those of the new one; see `migrate`."""
         return self._move("rollback", role, node, cluster, constants, rows, old)
+
+    def running(self, old: Module) -> Upgrade:
+        """Return the same upgrade for the values of the complete old module."""
+        copy = replace(self)
+        vars(copy)["old"] = old
+        return copy
+
+    @cached_property
+    def _migration(self) -> Module:
+        return self._define("migration")
+
+    def _run(
+        self, plan: Mapping[str, Any], source: Any, target: Any, *nodes: tuple[Module, Any]
+    ) -> dict[str, Any]:
+        """Run the spec's own statements on `source`; return the variables of `target` they assign.
+
+        `nodes` are the same two, each with its module, the old one first.
+        """
+        migration, fields, constants = self._migration, {}, {}
+        class_, into, out = migration.ROLES[source.ROLE], {}, {}
+        for module, code in nodes:
+            into[code], out[code] = Conversion(module, migration), Conversion(migration, module)
+            fields |= cluster_fields(module, migration, into[code], code.cluster)
+            own = {name: getattr(code, name) for name in Types(module).constants(type(code))}
+            constants |= convert_constants(type(code), class_, into[code], own)
+        node = class_(source.id, migration.Cluster(**fields), (), **constants)
+        for name, other in plan["reads"].items():
+            value = _read(into[source], source, name, node, other)
+            shape = _shape(into[source].target, node, other)
+            setattr(node, node.VARIABLES[other], _mutable(shape, value))
+        if node.request(migration.REQUESTS[plan["request"]]()) is None:
+            raise ValueError("its conditions do not hold")
+        return {n: _read(out[target], node, o, target, n) for n, o in plan["writes"].items()}
 
     def _define(self, key: str) -> Module:
         """Return a module of the names that a function of the table defines."""
@@ -135,12 +176,9 @@ class Upgrade:
             before = was(node, members, rows if forward else (), **by_argument(was, own))
             source, target = (before, new) if forward else (new, before)
             module, conversion = (self.new, self.up) if forward else (self.old, self.down)
-            values = {
-                name: variable_conversion(conversion, source, name, target, name)(
-                    getattr(source, source.VARIABLES[name])
-                )
-                for name in plan["kept"]
-            }
+            values = {name: _read(conversion, source, name, target, name) for name in plan["kept"]}
+            if "request" in plan:
+                values |= self._run(plan, source, target, (self.old, before), (self.new, new))
             shapes = conversion.target.variables(type(target))
             return [
                 module.Write(name, keys, value)
@@ -183,50 +221,81 @@ def upgrade_from(module: Module, sha256: str) -> Upgrade | None:
     return next((found for found in known.values() if found.legacy_sha256 == sha256), None)
 
 
-def convert_cluster(source: Module, target: Module, conversion: Conversion, cluster: Any) -> Any:
-    """Return the `Cluster` of `target` with the same nodes, parameters and shared constants."""
+def convert_cluster(
+    source: Module,
+    target: Module,
+    conversion: Conversion,
+    cluster: Any,
+    names: Mapping[str, str] | None = None,
+) -> Any:
+    """Return the `Cluster` of `target` with the same nodes, parameters and shared constants.
+
+    `names` has the source's names for the target's constants, where they differ.
+    """
+    try:
+        return target.Cluster(**cluster_fields(source, target, conversion, cluster, names))
+    except (TypeError, ValueError) as error:
+        raise MigrationError(f"the cluster does not fit the other version: {error}") from None
+
+
+def cluster_fields(
+    source: Module,
+    target: Module,
+    conversion: Conversion,
+    cluster: Any,
+    names: Mapping[str, str] | None = None,
+) -> dict[str, Any]:
+    """Return those arguments of the target's `Cluster` that the source's has values for."""
     fields = {
         field: getattr(cluster, source.CLUSTER_FIELDS[name])
         for name, field in target.CLUSTER_FIELDS.items()
         if name in source.CLUSTER_FIELDS
     }
-    try:
-        known = shared_constants(source)
-        for name, constant in shared_constants(target).items():
-            if name in known:
-                value = getattr(cluster, shared_fields(source)[name])
-                convert = conversion.of(known[name].shape(value), constant.shape(value))
-                fields[constant.field] = convert(value)
-        return target.Cluster(**fields)
-    except (TypeError, ValueError) as error:
-        raise MigrationError(f"the cluster does not fit the other version: {error}") from None
+    known = shared_constants(source)
+    for name, constant in shared_constants(target).items():
+        if (own := known.get((names or {}).get(name, name))) is not None:
+            value = getattr(cluster, own.field)
+            fields[constant.field] = conversion.of(own.shape(value), constant.shape(value))(value)
+    return fields
 
 
 def convert_constants(
-    source: Any, target: Any, conversion: Conversion, constants: Mapping[str, object]
+    source: Any,
+    target: Any,
+    conversion: Conversion,
+    constants: Mapping[str, object],
+    names: Mapping[str, str] | None = None,
 ) -> dict[str, object]:
     """Return the constants of the role class `source` as the arguments of the class `target`."""
-    found: dict[str, object] = {}
-    for name, value in by_spec_name(source, constants).items():
-        argument = target.VARIABLES.get(name)
-        if argument in (shapes := conversion.target.constants(target)):
-            shape = conversion.source.constants(source)[source.VARIABLES[name]]
+    given, found = by_spec_name(source, constants), {}
+    shapes = conversion.source.constants(source)
+    for argument, shape in conversion.target.constants(target).items():
+        name = spec_name(target, argument)
+        if (own := (names or {}).get(name, name)) in given:
             try:
-                found[argument] = conversion.of(shape, shapes[argument])(value)
+                found[argument] = conversion.of(shapes[source.VARIABLES[own]], shape)(given[own])
             except Unrepresentable as error:
                 message = f"the constant `{name}` does not fit the other version: {error}"
                 raise MigrationError(message) from None
     return found
 
 
-def variable_conversion(
-    conversion: Conversion, source: Any, name: str, target: Any, other: str
-) -> Convert:
-    """Return the conversion from the variable `name` of a node to the variable `other` of one."""
-    return conversion.of(
-        conversion.source.variables(type(source))[source.VARIABLES[name]],
-        conversion.target.variables(type(target))[target.VARIABLES[other]],
-    )
+def _shape(types: Types, code: Any, name: str) -> Shape:
+    """Return the shape of a node's variable or constant."""
+    return (types.variables(type(code)) | types.constants(type(code)))[code.VARIABLES[name]]
+
+
+def _read(conversion: Conversion, source: Any, name: str, target: Any, other: str) -> Any:
+    """Return the variable `name` of one node as a value of the variable `other` of another."""
+    shapes = _shape(conversion.source, source, name), _shape(conversion.target, target, other)
+    return conversion.of(*shapes)(getattr(source, source.VARIABLES[name]))
+
+
+def _mutable(shape: Shape, value: Any) -> Any:
+    """Return a value in the form in which a variable holds it."""
+    if isinstance(shape, MapShape):
+        return {key: _mutable(shape.value, entry) for key, entry in value.items()}
+    return set(value) if isinstance(shape, SetShape) else value
 
 
 def _rows(

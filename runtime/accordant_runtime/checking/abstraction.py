@@ -70,6 +70,7 @@ from accordant_runtime.contract import Message, Module, NodeId, Role
 from accordant_runtime.integers import show
 from accordant_runtime.membership import parameters
 from accordant_runtime.shared import shared_constants
+from accordant_runtime.simulation.mixed import ABSENT, mixture_of
 from accordant_runtime.types import Types
 
 Rows: TypeAlias = dict[Symbol, dict[Row, Hashable]]
@@ -158,9 +159,11 @@ class Abstraction:
         self._highest: dict[Sort, Any] = {Sort(n): zero for n, zero in module.ORDEREDS.items()}
         self._plain: dict[Sort, _Plain] = {}
         self._begun = False
+        mixture = mixture_of(module)
         self._labels = {
             case.make: label
-            for union in Types(module).unions()
+            for one in (module, *(v.module for v in (mixture.versions if mixture else ())))
+            for union in Types(one).unions()
             for label, case in zip(union.names, union.cases, strict=True)
         }
         self._first: Mapping[Sort, tuple[Hashable, ...]] = {}  # the carriers at the start
@@ -370,7 +373,8 @@ class Abstraction:
             attribute = code.VARIABLES.get(variable.name)
             if attribute is None:
                 raise CheckingError(f"the module's {code.ROLE} has no variable {variable.name}")
-            self._store(variable.stored, getattr(code, attribute), (code.id,), rows)
+            if (value := getattr(code, attribute)) is not ABSENT:
+                self._store(variable.stored, value, (code.id,), rows)
         return rows
 
     def _store(self, stored: Stored, value: Any, prefix: Row, rows: Rows) -> None:

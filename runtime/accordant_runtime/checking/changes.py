@@ -21,6 +21,7 @@ from accordant.model.term import BOOL, Symbol
 from accordant_runtime.checking.abstraction import Abstraction, Rows
 from accordant_runtime.checking.touched import Touched, TouchedInside
 from accordant_runtime.contract import NodeId, Role
+from accordant_runtime.simulation.mixed import ABSENT
 
 _OFTEN = 1024
 """Everything is compared at most once in so many steps of a node."""
@@ -50,7 +51,7 @@ class Tracker:
         self._given[code.id] = {}
         for name, attribute, stored in self._of(code):
             value = getattr(code, attribute)
-            known[name] = _copy(stored, value)
+            known[name] = value if value is ABSENT else _copy(stored, value)
             self._give(code, name, attribute, stored, value)
         self._steps[code.id] = 0
 
@@ -75,6 +76,8 @@ class Tracker:
             old, new = known[name], getattr(code, attribute)
             if old is new:
                 continue
+            if old is ABSENT or new is ABSENT:
+                return None  # the node has changed its version
             entries: list[Any] | None
             mine = given.get(name)
             touched = mine.touched if mine is not None and mine is new and not whole else None

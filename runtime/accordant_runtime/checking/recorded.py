@@ -19,12 +19,16 @@ from typing import Any, assert_never
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.checking.members import all_members, is_roster
+from accordant_runtime.checking.versions import completed, composed_cluster, composed_constants
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.contract import NANOSECONDS, Module, NodeId, legacy_hash
-from accordant_runtime.membership import nodes
+from accordant_runtime.membership import ClusterError, nodes
+from accordant_runtime.roster import open_roles
 from accordant_runtime.schedule import ScheduleError, decode_cluster, decode_handled
+from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout
 from accordant_runtime.types import Types
+from accordant_runtime.versions import MigrationError
 
 VERSION = 1
 
@@ -43,7 +47,8 @@ class RecordedStep:
     `written` are its effects as `packed` writes them, None where the event was ignored: a text,
     since a long run has more steps than there is room for as lists and dicts. `time` is that of
     its batch, by the node's clock, in nanoseconds; 0 if that is not known. `unknown` are the nodes
-    that had not joined yet, or had left, as far as this one knew.
+    that had not joined yet, or had left, as far as this one knew. In a mixed module, `step` is in
+    the composed types, and the effects are in those of the `version` at that position.
     """
 
     line: int
@@ -51,6 +56,7 @@ class RecordedStep:
     written: bytes | None
     time: int = 0
     unknown: frozenset[NodeId] = frozenset()
+    version: int = 0
 
     @property
     def effects(self) -> list[Json] | None:
@@ -88,6 +94,7 @@ class Life:
     ended: bool = False
     goes_on: bool = False
     gap: bool = False
+    version: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +116,11 @@ class NodeTrace:
     constants: Mapping[str, object]
     lives: tuple[Life, ...]
     lost: Lost | None
+
+    @property
+    def version(self) -> int:
+        """The version in which the node took its first step."""
+        return next((life.version for life in self.lives if life.happened), 0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,11 +157,16 @@ def read_recording(module: Module, files: Iterable[Path]) -> Recording:
             other = traces[trace.node].path
             raise TraceError(f"{path}: {other} is a trace of {trace.node} already")
         traces[trace.node] = trace
-    if reader.cluster is None:
+    if not reader.clusters:
         raise TraceError("there is no trace")
-    members = nodes(module, reader.cluster)
+    mixture = mixture_of(module)
+    with _fitting():
+        cluster = composed_cluster(mixture, reader.clusters) if mixture else reader.clusters[0]
+    members = nodes(module, cluster)
     for node in reader.transient - reader.senders - traces.keys():  # it may never have started
-        if not Types(module).constants(module.ROLES[members[node]]):
+        if node in members and (
+            mixture or not Types(module).constants(module.ROLES[members[node]])
+        ):
             traces[node] = NodeTrace(files[0].parent, node, members[node], {}, (), None)
     missing = [node for node in members if node not in traces]
     if missing:
@@ -157,7 +174,23 @@ def read_recording(module: Module, files: Iterable[Path]) -> Recording:
             f"there is no trace of {', '.join(missing)}: the traces of all nodes are needed to "
             "know which messages were sent"
         )
-    return Recording(reader.cluster, {node: traces[node] for node in members})
+    if mixture is not None:
+        with _fitting():
+            given = {
+                node: composed_constants(mixture, t.role, reader.constants.get(node, {}), t.version)
+                for node, t in traces.items()
+            }
+            constants = completed(mixture, cluster, given)
+        traces = {node: replace(t, constants=constants.get(node, {})) for node, t in traces.items()}
+    return Recording(cluster, {node: traces[node] for node in members})
+
+
+@contextmanager
+def _fitting() -> Iterator[None]:
+    try:
+        yield
+    except (ValueError, ClusterError, MigrationError) as error:
+        raise TraceError(f"the traces of the versions are not of one cluster: {error}") from None
 
 
 @contextmanager
@@ -176,25 +209,32 @@ class _Reader:
     """Reads files of one cluster: what the first says of it, the others must say too.
 
     Only the members of open roles may differ. `transient` are those that some record does not list,
-    and `senders` the nodes whose messages were delivered.
+    and `senders` the nodes whose messages were delivered. `clusters` and each node's `constants` are
+    by version, which is 0 unless the module is mixed.
     """
 
     def __init__(self, module: Module, members: Mapping[str, list[NodeId]]) -> None:
         self._module = module
+        self._mixture = mixture = mixture_of(module)
+        self._modules = [module] if mixture is None else [one.module for one in mixture.versions]
         self._changing = {
-            role: ids for role, ids in members.items() if role in getattr(module, "OPEN", ())
+            role: ids
+            for role, ids in members.items()
+            if all(role in open_roles(one) for one in self._modules if role in one.ROLES)
         }
         self.transient: set[NodeId] = set()
         self.senders: set[NodeId] = set()
         self._unknown: frozenset[NodeId] = frozenset()
-        self._codec = Codec(module)
-        self._described: dict[str, Json] | None = None
+        self._codecs = [Codec(one) for one in self._modules]
+        self._version = 0
+        self._described: dict[int, dict[str, Json]] = {}
         self._roles: dict[NodeId, str] = {}
         self._same: dict[Any, Any] = {}  # what occurs again and again is kept once
-        self.cluster: Any = None
+        self.clusters: dict[int, Any] = {}
+        self.constants: dict[NodeId, dict[int, dict[str, object]]] = {}
 
     def read(self, path: Path) -> NodeTrace:
-        self._identity: tuple[str, str, dict[str, Json]] | None = None
+        self._node: NodeId = ""
         file = _File(path, self)
         for number, data in _lines(path):
             try:
@@ -214,33 +254,62 @@ class _Reader:
             )
         if data.get("protocol") != module.PROTOCOL:
             raise TraceError(f"a trace of {data.get('protocol')!r}, not of {module.PROTOCOL}")
-        if data.get("spec_sha256") not in (module.SPEC_SHA256, legacy_hash(module)):
-            raise TraceError("the node ran a module built from another version of the spec")
+        version = self._version = self._version_of(data.get("spec_sha256"))
+        module = self._modules[version]
         if is_roster(listed := data.get("cluster")):
             self.members(listed)
             data = {**data, "cluster": listed | self._changing}
         described = {name: data.get(name) for name in ("cluster", "parameters", "shared")}
-        if self._described is None:
-            self.cluster = decode_cluster(module, data)
-            self._roles = nodes(module, self.cluster)
-            self._described = described
-        elif described != self._described:
+        if version not in self.clusters:
+            self.clusters[version] = decode_cluster(module, data)
+            self._roles |= nodes(module, self.clusters[version])
+        if self._described.setdefault(version, described) != described:
             raise TraceError("this trace is from a different cluster than the previous ones")
         node, role, constants = data.get("node"), data.get("role"), data.get("constants", {})
         if not isinstance(node, str) or not isinstance(role, str):
             raise TraceError("`node` or `role` is not a name")
-        if self._roles.get(node) != role:
+        if self._roles.get(node) != role or role not in module.ROLES:
             raise TraceError(f"the cluster has no {role} called {node!r}")
         if not isinstance(constants, dict):
             raise TraceError("`constants` is not an object")
-        values = self._codec.decode_constants(role, constants)
-        if self._identity is None:
-            self._identity = (node, role, values)
-        elif self._identity != (node, role, values):
-            raise TraceError(f"this header does not match the earlier one of {self._identity[0]}")
+        values = self._codecs[version].decode_constants(role, constants)
+        self._node = self._node or node
+        known = self.constants.setdefault(self._node, {}).setdefault(version, values)
+        if (self._node, known) != (node, values):
+            raise TraceError(f"this header does not match the earlier one of {self._node}")
         life = Life(0, _number(data, "incarnation"), _number(data, "commits"), _time(data))
-        life.goes_on = data.get("goes_on") is True
+        life.goes_on, life.version = data.get("goes_on") is True, version
         return life, node, role, values
+
+    def _version_of(self, sha256: Json) -> int:
+        if self._mixture is not None and (index := self._mixture.index(sha256)) is not None:
+            return index
+        if sha256 not in (self._module.SPEC_SHA256, legacy_hash(self._module)) or self._mixture:
+            raise TraceError(
+                "the node ran a module built from another version of the spec; "
+                "name the newest version with --spec, and the earlier ones with --from"
+            )
+        return 0
+
+    def discarded(self, node: NodeId, data: Json, number: int) -> RecordedStep:
+        """Return the step in which a node consumed a message that its version cannot represent."""
+        if not isinstance(data, dict):
+            raise TraceError("`discarded` is not an object")
+        step = {**data, "step": "deliver", "to": node}
+        handled = self._handled(self._version_of(data.get("version")), node, step)
+        return self._recorded(number, handled, None)
+
+    def _handled(self, version: int, node: NodeId, step: Json) -> Handled:
+        module, codec = self._modules[version], self._codecs[version]
+        handled = decode_handled(module, codec, self._roles, node, step)
+        if isinstance(handled, Deliver):
+            self.senders.add(handled.sender)
+        if self._mixture is not None:
+            return self._mixture.versions[version].lift_step(handled)
+        return handled
+
+    def _recorded(self, number: int, step: Handled, written: bytes | None) -> RecordedStep:
+        return RecordedStep(number, self._shared(step), written, 0, self._unknown, self._version)
 
     def members(self, listed: Json) -> None:
         """Note which members the node knows from here on."""
@@ -259,13 +328,11 @@ class _Reader:
         effects = data.get("effects")
         if effects is not None and not isinstance(effects, list):
             raise TraceError("`effects` is neither a list nor null")
-        handled = decode_handled(self._module, self._codec, self._roles, node, step)
+        handled = self._handled(self._version, node, step)
         written = None if effects is None else packed(effects)
         if written is not None and len(written) < _SHORT:
             written = self._same.setdefault(written, written)
-        if isinstance(handled, Deliver):
-            self.senders.add(handled.sender)
-        return RecordedStep(number, self._shared(handled), written, unknown=self._unknown)
+        return self._recorded(number, handled, written)
 
     def _shared(self, step: Handled) -> Handled:
         """Return the step made of parts that other steps have as well."""
@@ -305,7 +372,9 @@ class _File:
             return
         if not self._lives:
             raise TraceError("a trace starts with `begin`")
-        if "step" in data:
+        if "discarded" in data:
+            self._open.append(self._reader.discarded(self._node, data["discarded"], number))
+        elif "step" in data:
             if self._batch is not None:
                 raise TraceError("a step before the previous batch was done")
             self._open.append(self._reader.step(self._node, data, number))

@@ -8,6 +8,7 @@ the durable variables are those that the record tells of, and the others the cod
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Any, assert_never
 
 from accordant.model.layout import (
@@ -26,12 +27,20 @@ from accordant.model.layout import (
     Variant,
 )
 from accordant.model.term import Sort
+from msgspec import structs
 
 from accordant_runtime.checking.members import by_receiver, skipped
 from accordant_runtime.checking.recorded import NodeTrace, RecordedStep, packed
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.contract import Effects, Module, Role, links
 from accordant_runtime.node import Node, keep
+from accordant_runtime.simulation.mixed import (
+    Mixture,
+    inner_node,
+    lift_effects,
+    lower_step,
+    version_of,
+)
 from accordant_runtime.step import call
 from accordant_runtime.types import (
     BoolShape,
@@ -227,6 +236,46 @@ class Shadow:
                 raise CodecError("the module does not state the types of its variables")
             case _:
                 assert_never(stored)
+
+
+class MixedShadow:
+    """The code of one node of a mixed module: a `Shadow` for each version that it runs."""
+
+    def __init__(
+        self, module: Module, mixture: Mixture, layout: RoleLayout, cluster: Any, trace: NodeTrace
+    ) -> None:
+        self.node = Node(module, cluster, trace.node, trace.role, trace.constants)
+        self.unsent: set[int] = set()
+        self._mixture = mixture
+        self._shadows: dict[int, Shadow] = {}
+        for index in {life.version for life in trace.lives}:
+            version = mixture.versions[index]
+            names = {other: name for name, other in version.names("variable", trace.role).items()}
+            variables = tuple(
+                structs.replace(v, name=names[v.name]) for v in layout.variables if v.name in names
+            )
+            self._shadows[index] = Shadow(
+                version.module,
+                Codec(version.module),
+                structs.replace(layout, variables=variables),
+                version.cluster(cluster),
+                replace(trace, constants=version.constants(trace.role, trace.constants)),
+            )
+
+    def step(self, recorded: RecordedStep) -> Effects | None:
+        """Take a step as `Shadow` does; it and the effects are in the composed types."""
+        code = self.node.code
+        index, step = version_of(code), lower_step(code, recorded.step)
+        if step is None:
+            return None
+        if step.answers:
+            answers = self._mixture.versions[index].lower_answers(dict(step.answers))
+            step = replace(step, answers=tuple(answers.items()))
+        shadow = self._shadows[index]
+        shadow.node = inner_node(code)
+        effects = shadow.step(replace(recorded, step=step))
+        self.unsent = shadow.unsent
+        return lift_effects(code, effects)
 
 
 def _packed(effects: list[Json] | None) -> bytes | None:

@@ -31,11 +31,11 @@ instant of the run; but each is a state of an execution of the model, and there 
 from __future__ import annotations
 
 import math
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Literal, NoReturn, TypeAlias, Union
+from typing import Literal, NoReturn, TypeAlias, Union, cast
 
 from accordant.model.system import Model
 
@@ -44,8 +44,9 @@ from accordant_runtime.checking.explain import Nearest, nearest
 from accordant_runtime.checking.monitor import Monitor, Violation
 from accordant_runtime.checking.objects import UndecidedHistory
 from accordant_runtime.checking.recorded import Life, NodeTrace, RecordedStep, Recording
-from accordant_runtime.checking.shadow import ForeignEffects, Shadow
+from accordant_runtime.checking.shadow import ForeignEffects, MixedShadow, Shadow
 from accordant_runtime.checking.slice import steps_only, without_timed_invariants
+from accordant_runtime.checking.versions import Deliveries
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import (
     Arm,
@@ -62,9 +63,11 @@ from accordant_runtime.contract import (
 from accordant_runtime.effects import carrier
 from accordant_runtime.node import Node
 from accordant_runtime.simulation.links import InFlight
+from accordant_runtime.simulation.mixed import mixture_of, version_of
 from accordant_runtime.simulation.network import Sent
 from accordant_runtime.simulation.observer import Observer
-from accordant_runtime.step import Crash, Deliver, Handled, Restart, Step
+from accordant_runtime.step import Crash, Deliver, Handled, Request, Restart, Step
+from accordant_runtime.versions import MigrationError
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,13 +86,16 @@ class Conforms:
     """Every step is one of the model's; `undone` steps were lost with their node.
 
     The latter are not among `steps`. `lives` are the incarnations of all nodes. `operations`: for
-    each claim of linearizability, the length of its history, which is linearizable.
+    each claim of linearizability, the length of its history, which is linearizable. `upgrades` and
+    `rollbacks` count the nodes' changes of version.
     """
 
     steps: int
     undone: int
     lives: int
     operations: tuple[tuple[str, int], ...] = ()
+    upgrades: int = 0
+    rollbacks: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,7 +186,17 @@ class _Restarted:
     time: float
 
 
-_Event: TypeAlias = Union[RecordedStep, _Crashed, _Restarted]
+@dataclass(frozen=True, slots=True)
+class _Changed:
+    """A node goes from the version at `index` to the next, or back from that."""
+
+    line: int
+    time: float
+    index: int
+    kind: Literal["upgrade", "rollback"]
+
+
+_Event: TypeAlias = Union[RecordedStep, _Crashed, _Restarted, _Changed]
 
 
 class _Running:
@@ -190,7 +206,7 @@ class _Running:
     has no crash even at its end.
     """
 
-    def __init__(self, shadow: Shadow, trace: NodeTrace, pauses: bool) -> None:
+    def __init__(self, shadow: Shadow | MixedShadow, trace: NodeTrace, pauses: bool) -> None:
         self.trace = trace
         self.shadow = shadow
         self.events: list[_Event] = []
@@ -198,6 +214,8 @@ class _Running:
         self.number = 0  # recorded steps taken
         self.now = 0  # its clock at the last of them
         self.gap: Life | None = None
+        self.ends: dict[int, int] = {}  # by version, the position after its last step
+        version = trace.version
         for life in trace.lives:
             if life.gap:
                 self.gap = life
@@ -205,7 +223,13 @@ class _Running:
             if self.events and not life.goes_on:
                 down = self.events[-1].time
                 self.events += [_Crashed(life.line, down, False), _Restarted(life.line, life.time)]
+            for index in range(version, life.version) if self.events else ():
+                self.events.append(_Changed(life.line, life.time, index, "upgrade"))
+            for index in reversed(range(life.version, version)) if self.events else ():
+                self.events.append(_Changed(life.line, life.time, index, "rollback"))
             self.events += life.happened
+            version = life.version if self.events else version
+            self.ends |= {life.version: len(self.events)} if life.happened else {}
         if self.events and not pauses and not trace.lives[-1].ended:
             self.events.append(_Crashed(trace.lives[-1].line, math.inf, True))
 
@@ -243,12 +267,15 @@ class _Checker:
         self._observer = None if options.watched is None else options.watched(self._monitor)
         self._cluster = recording.cluster
         layouts = {role.name: role for role in model.roles}
+        self._mixture = mixture = mixture_of(module)
+
+        def shadow(trace: NodeTrace) -> Shadow | MixedShadow:
+            if mixture is not None:
+                return MixedShadow(module, mixture, layouts[trace.role], self._cluster, trace)
+            return Shadow(module, self._codec, layouts[trace.role], self._cluster, trace)
+
         self._nodes = {
-            node: _Running(
-                Shadow(module, self._codec, layouts[trace.role], recording.cluster, trace),
-                trace,
-                trace.role in pausing(module),
-            )
+            node: _Running(shadow(trace), trace, trace.role in pausing(module))
             for node, trace in recording.traces.items()
         }
         lives = [life for trace in recording.traces.values() for life in trace.lives]
@@ -258,6 +285,10 @@ class _Checker:
         self._steps = 0
         self._sent = Sent()
         self._in_flight = InFlight(module)
+        self._deliveries = None if mixture is None else Deliveries(mixture, self._in_flight)
+        changes = enumerate(() if mixture is None else mixture.changes)
+        self._stops = {index for index, change in changes if change.stop}  # still to come
+        self._changes = Counter[str]()
         self._clocks = None if model.clocks is None else EstimatedClocks()
         self._waiting: dict[tuple[NodeId, NodeId, Message], NodeId] = {}
         self._ready: deque[NodeId] = deque(self._nodes)
@@ -270,7 +301,8 @@ class _Checker:
         except UndecidedHistory:
             return Unfinished(self._steps, self._total, "history")
         operations = tuple(self._monitor.objects.operations.items())
-        return Conforms(self._steps, self._undone, self._lives, operations)
+        changes = self._changes["upgrade"], self._changes["rollback"]
+        return Conforms(self._steps, self._undone, self._lives, operations, *changes)
 
     def _run(self) -> None:
         code = {name: running.shadow.node.code for name, running in self._nodes.items()}
@@ -280,7 +312,8 @@ class _Checker:
         self._judge(None)
         # In the order of time, links are no fuller than they were in the run.
         model = self._monitor.model
-        if self._monitor.assumes or self._clocks or model.positions or model.linearizabilities:
+        ordered = self._clocks or model.positions or model.linearizabilities or self._stops
+        if self._monitor.assumes or ordered:
             self._run_by_time()
         while self._ready:
             self._advance(self._nodes[self._ready.popleft()])
@@ -315,7 +348,7 @@ class _Checker:
     def _advance(self, running: _Running) -> None:
         """Let a node go on until it has nothing left to do, or waits for a message."""
         while (event := running.event) is not None:
-            if isinstance(event, _Crashed | _Restarted):
+            if not isinstance(event, RecordedStep):
                 self._fault(running, event)
                 continue
             needed = self._needed(running, event)
@@ -328,10 +361,10 @@ class _Checker:
         self, running: _Running, event: RecordedStep
     ) -> tuple[NodeId, NodeId, Message] | None:
         """Return the message that has to be sent before the step."""
-        step = event.step
+        step = self._as_sent(event).step
         if not isinstance(step, Deliver):
             return None
-        needed = step.sender, step.node, step.message
+        needed = step.sender, step.node, cast(Deliver, event.step).message
         if not self._sent.permits(step):
             return needed
         obstacle = self._in_flight.obstacle(step)
@@ -344,6 +377,13 @@ class _Checker:
         if overtakes or (recorded and not self._is_sent_later(*needed)):
             self._stop("faults", self._codec.name(step.message), obstacle, running.place(event))
         return needed
+
+    def _as_sent(self, event: RecordedStep) -> RecordedStep:
+        """Return a step with its message as it was before any conversion between versions."""
+        if self._deliveries is None or not isinstance(event.step, Deliver):
+            return event
+        step = self._deliveries.resolve(event.step, event.version)
+        return event if step is event.step else replace(event, step=step)
 
     def _run_by_time(self) -> None:
         """Take the earliest event that is possible and that the spec's assumptions allow."""
@@ -378,15 +418,56 @@ class _Checker:
 
     def _is_allowed(self, running: _Running) -> bool:
         event = running.event
+        if isinstance(event, _Changed | RecordedStep) and self._stops:
+            version = event.version if isinstance(event, RecordedStep) else event.index + 1
+            index = min(self._stops)
+            if version > index and not self._full_stop(index, running.place(event)):
+                return False
         if not isinstance(event, RecordedStep):
             return True
-        return self._needed(running, event) is None and self._monitor.permits(event.step)
+        step = self._as_sent(event).step
+        return self._needed(running, event) is None and self._monitor.permits(step)
 
-    def _fault(self, running: _Running, event: _Crashed | _Restarted) -> None:
-        """Let a node crash or come up again."""
+    def _full_stop(self, index: int, place: Place) -> bool:
+        """Stop the cluster for an upgrade, unless a step of the older version is still to come."""
+        nodes = self._nodes.values()
+        if any(r.next < end for r in nodes for version, end in r.ends.items() if version <= index):
+            return False
+        self._stops.remove(index)
+        for running in (r for r in nodes if version_of(r.shadow.node.code) == index):
+            if self._control(running, index, "stop", place):
+                break
+        return True
+
+    def _control(self, running: _Running, index: int, kind: str, place: Place) -> bool:
+        """Take a step of the composition that changes versions; False if it has none such now."""
+        assert self._mixture is not None
+        node, request = running.shadow.node, self._mixture.control(index, kind)
+        if request is None or not self._monitor.permits(step := Request(node.id, request)):
+            return False
+        if self._observer is not None:
+            self._observer.before(step, node.code)
+        try:
+            effects = node.code.request(request)
+        except (AssertionError, MigrationError) as error:
+            raise _Stop(Deviates("assertion", kind, str(error), place, None, self._steps)) from None
+        self._monitor.after(step, node.code, effects)
+        if self._observer is not None:
+            self._observer.after(step, node.code, effects)
+        self._judge(place)
+        self._carry_out(node, effects or ())
+        return effects is not None
+
+    def _fault(self, running: _Running, event: _Crashed | _Restarted | _Changed) -> None:
+        """Let a node crash, come up again, or change its version."""
         node, place = running.shadow.node, running.place(event)
         running.next += 1
-        if isinstance(event, _Crashed):
+        if isinstance(event, _Changed):
+            if not self._control(running, event.index, event.kind, place):
+                detail = f"the model of the upgrade does not allow this {event.kind} of {node.id}"
+                self._stop("faults", event.kind, detail, place)
+            self._changes[event.kind] += 1
+        elif isinstance(event, _Crashed):
             if event.last and not self._monitor.assumes:
                 return  # nobody else can tell
             if node.role in self._module.NEVER_CRASHES:
@@ -435,10 +516,9 @@ class _Checker:
         assert running.event is not None
         name = self._codec.name(message)
         detail = f"{receiver} received {name}{self._text(message)}, which {sender} had not sent"
-        wanted = self._wanted(receiver, message)
         for life in self._nodes[sender].trace.lives:
             for undone in life.undone:
-                if undone.effects and wanted in undone.effects:
+                if self._sends(undone, Deliver(receiver, sender, message)):
                     detail += (
                         f": {sender} would have sent it after its step at line {undone.line}, "
                         "which was not yet durable when it crashed"
@@ -448,14 +528,17 @@ class _Checker:
 
     def _is_sent_later(self, sender: NodeId, receiver: NodeId, message: Message) -> bool:
         """Whether a step that the sender has still to take sends the message."""
-        wanted, running = self._wanted(receiver, message), self._nodes[sender]
+        wanted, running = Deliver(receiver, sender, message), self._nodes[sender]
         return any(
-            isinstance(event, RecordedStep) and event.effects and wanted in event.effects
+            isinstance(event, RecordedStep) and self._sends(event, wanted)
             for event in running.events[running.next :]
         )
 
-    def _wanted(self, receiver: NodeId, message: Message) -> dict[str, object]:
-        return {"send": self._codec.encode_message(message), "to": receiver}
+    def _sends(self, event: RecordedStep, wanted: Deliver) -> bool:
+        effects = event.effects or []
+        if self._deliveries is not None:
+            return self._deliveries.sends(effects, event.version, wanted)
+        return {"send": self._codec.encode_message(wanted.message), "to": wanted.node} in effects
 
     def _text(self, message: Message) -> str:
         (fields,) = self._codec.encode_message(message).values()
@@ -467,7 +550,7 @@ class _Checker:
     def _take(self, running: _Running, recorded: RecordedStep) -> None:
         if self._steps % 256 == 0 and not self._options.goes_on(self._steps, self._total):
             raise _Stop(Unfinished(self._steps, self._total, "time"))
-        shadow = running.shadow
+        shadow, recorded = running.shadow, self._as_sent(recorded)
         # Clocks may disagree, but no step is earlier than one that it had to wait for.
         self._monitor.time = max(self._monitor.time or 0, recorded.time)
         if self._clocks is not None:
@@ -527,8 +610,9 @@ class _Checker:
         key = (node.id, effect.receiver, effect.message)
         self._sent.add(*key)
         self._in_flight.add(*key)
-        if (waiting := self._waiting.pop(key, None)) is not None:
-            self._ready.append(waiting)
+        for message in (key[2], *(() if self._deliveries is None else self._deliveries.sent(*key))):
+            if (waiting := self._waiting.pop((*key[:2], message), None)) is not None:
+                self._ready.append(waiting)
 
     def tell(self, node: Node, effect: Tell) -> None:
         """Do nothing: the monitor has seen it."""

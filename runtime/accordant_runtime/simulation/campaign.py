@@ -35,6 +35,7 @@ from accordant_runtime.schedule import Schedule
 from accordant_runtime.shared import SHARED, decode_shared, shared_constants, with_shared
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults
 from accordant_runtime.simulation.replay import replay
+from accordant_runtime.simulation.rollout import with_first_versions
 from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink, shrink_clocks
 from accordant_runtime.simulation.shrink_collections import shrink_collections
 from accordant_runtime.simulation.shrink_integers import shrink_integers
@@ -341,6 +342,7 @@ def _simulate(plan: Plan, module: Module, seed: int, monitor: Monitor | None, re
             constants[id] = {**chosen, **constants.get(id, {})}
     shared = decode_shared(module, constants.pop(SHARED, {}), complete=False)
     given = {id: codec.decode_constants(roles[id], values) for id, values in constants.items()}
+    given = with_first_versions(module, cluster, given, seed)
     cluster = with_shared(module, cluster, shared)
     # Every other run keeps the spec's defaults; the rest try other values, which the proof covers.
     kept = {name for name, one in shared_constants(module).items() if one.has_default and not drawn}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
+from collections.abc import Iterable
 from dataclasses import replace
 
 from accordant_runtime.contract import Link, Message, Module, NodeId, links
@@ -53,6 +54,10 @@ class InFlight:
             return replace(step, message=queue[0]) if queue else None
         same = (message for message in reversed(queue) if type(message) is type(step.message))
         return next((replace(step, message=message) for message in same), None)
+
+    def copies(self, step: Deliver) -> Iterable[Message]:
+        """Return the messages on the link of a delivery, oldest first."""
+        return self._queue(step)
 
     def _queue(self, step: Deliver) -> deque[Message]:
         return self._copies[step.sender, step.node, self.link(step.message).order]

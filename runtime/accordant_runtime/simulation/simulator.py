@@ -33,7 +33,7 @@ from accordant_runtime.contract import (
     stopping,
     volatile_outputs,
 )
-from accordant_runtime.effects import ContractError, Interrupted, Questions, carrier
+from accordant_runtime.effects import CarryOut, ContractError, Interrupted, Questions, carrier
 from accordant_runtime.membership import ClusterError, nodes
 from accordant_runtime.node import Node
 from accordant_runtime.schedule import Schedule, schedule_for
@@ -42,8 +42,10 @@ from accordant_runtime.simulation.byzantine import Adversary
 from accordant_runtime.simulation.declared import DeclaredWorld
 from accordant_runtime.simulation.fault_injection import Mishaps
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults, weather
+from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.observer import Observer, Witness
 from accordant_runtime.simulation.record import Record, steps_of
+from accordant_runtime.simulation.rollout import Rollout, with_first_versions
 from accordant_runtime.simulation.workload import (
     Application,
     RandomApplication,
@@ -54,6 +56,7 @@ from accordant_runtime.simulation.world import (
     DELIVER,
     REQUEST,
     RESTART,
+    ROLLOUT,
     START,
     TIMEOUT,
     Event,
@@ -190,12 +193,10 @@ class Simulation:
             check_shared(module, cluster)
         except ValueError as error:
             raise ClusterError(str(error)) from None
-        self._constants = draw_constants(
-            module,
-            cluster,
-            pack_constants(module, cluster, constants or {}),
-            Random(f"{seed}:constants"),
-        )
+        given = pack_constants(module, cluster, constants or {})
+        given = with_first_versions(module, cluster, given, seed)
+        self._constants = draw_constants(module, cluster, given, Random(f"{seed}:constants"))
+        self._rollout: Rollout | None = None
         self._nodes = {
             node: Node(module, cluster, node, role, self._constants.get(node, {}))
             for node, role in nodes(module, cluster).items()
@@ -234,6 +235,9 @@ class Simulation:
         self._begin()
         world, witness, mishaps = self._world, self._witness, self._mishaps
         carry_out = carrier(self._module, world)
+        if (mixture := mixture_of(self._module)) is not None:
+            random, take = Random(f"{self._seed}:rollout"), partial(self._take, carry_out)
+            self._rollout = Rollout(self._module, mixture, world, random, steps, take)
         interrupted = carrier(self._module, Interrupted(world))
         ask_type = self._module.Ask
         heap, pop = world.heap, heappop
@@ -252,6 +256,9 @@ class Simulation:
             if declared is not None and not self._admits(declared, event):
                 continue
             if kind > REQUEST:
+                if kind == ROLLOUT and self._rollout is not None:
+                    self._rollout.poll(taken)
+                    continue
                 step = self._own(kind, node)
                 if step is None or witness.stopped:
                     continue
@@ -349,9 +356,23 @@ class Simulation:
             self._world.tell_again(node)
             self._world.release()
             self._witness.after(self._world.now, Restart(node.id), node.code, ())
-            return Recover(node.id)
+            if self._rollout is not None:
+                self._rollout.restarted(node)
+            return None if self._failed else Recover(node.id)
         self._mishaps.happen(kind)
         return None
+
+    def _take(self, carry_out: CarryOut[Node], node: Node, step: Handled) -> bool:
+        """Take a step of a change of version; return False if it is not possible now."""
+        observer = self._witness.observer
+        if self._failed or self._witness.stopped:
+            return False
+        stamped = step if self._declared is None else self._declared.stamped(step)
+        if isinstance(step, Request) and observer is not None and not observer.permits(stamped):
+            return False
+        effects = self._step(node, step)
+        carry_out(node, effects or ())
+        return effects is not None
 
     def _admits(self, world: DeclaredWorld, event: Event) -> bool:
         """Whether links, clocks and pauses let an event happen now."""

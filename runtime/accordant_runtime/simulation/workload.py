@@ -13,6 +13,7 @@ from typing import Any, Protocol
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.draw import Draw, Pool, chooser, drawer
 from accordant_runtime.membership import by_role, nodes, parameters
+from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.types import Types
 
 
@@ -65,7 +66,10 @@ class RandomWorkload:
         ids = by_role(module, cluster)
         values = Pool(pool, drift, parameters(module, cluster).values())
         targets: list[tuple[Draw, Draw]] = []
+        mixture = mixture_of(module)
         for request in module.REQUESTS.values() if members else ():
+            if mixture is not None and request in mixture.controls:
+                continue
             roles = [name for name, role in module.ROLES.items() if types.handlers(role, request)]
             able = tuple(node for node, role in members.items() if role in roles)
             shape = types.of_class(request)

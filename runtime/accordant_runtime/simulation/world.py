@@ -35,6 +35,7 @@ HEAL: Final = 7
 FORGE: Final = 8
 PAUSE: Final = 9
 TICK: Final = 10
+ROLLOUT: Final = 11
 
 Event: TypeAlias = tuple[int, int, int, Any, Any, Any]
 """Time, number, kind, node, content, and the sender of a message or the number of a timer.
