@@ -163,7 +163,7 @@ class Upgrade:
         rows: Iterable[Write],
         old: tuple[Any, Mapping[str, object]] | None = None,
     ) -> list[Write]:
-        plan = self._entry[direction].get(role)
+        plan = self._entry.get(direction, {}).get(role)
         if plan is None:
             raise MigrationError(f"the module has no {direction} for the role {role}")
         forward = direction == "upgrade"

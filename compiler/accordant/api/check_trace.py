@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -15,8 +16,10 @@ from accordant_runtime.load import LoadError
 from accordant import library
 from accordant.api import calls
 from accordant.api.calls import Callback, PathLike
+from accordant.api.mixed import for_traces
 from accordant.api.modules import load, module_of
 from accordant.api.result import Result, Views, joined
+from accordant.api.verdicts import MODES, Mode, previous_of
 from accordant.errors import UsageError
 from accordant.frontend import compile_file, is_built_from
 from accordant.report.ci.trace import trace_outcomes
@@ -42,6 +45,8 @@ def check_trace(
     *,
     spec: PathLike,
     module: PathLike | None = None,
+    previous: PathLike | Iterable[PathLike] = (),
+    mode: Mode | None = None,
     properties: int | Literal["never", "end"] = "never",
     safety_only: bool = False,
     timeout: float | None = None,
@@ -50,9 +55,12 @@ def check_trace(
     """Check that every step recorded in a directory is a step of the spec's model.
 
     `properties` says when the properties are evaluated as well: every so many steps, or at the end.
+    `previous` are earlier versions that nodes ran, and `mode` is how they were upgraded.
     """
     calls.check_flags(safety_only=safety_only)
     calls.check_limits(timeout=timeout)
+    if mode is not None:
+        calls.check_choice("mode", mode, *MODES)
     if isinstance(properties, str):
         if properties not in ("never", "end"):
             raise UsageError(f"properties: {properties!r} is not a number of steps, never or end")
@@ -77,7 +85,9 @@ def check_trace(
                 raise UsageError(
                     f"{module} was not built from the current version of {one.source.path}"
                 )
-            recording = read_recording(code, trace_files(folder))
+            files = trace_files(folder)
+            code, one = for_traces(files, one, code, previous_of(previous), mode)
+            recording = read_recording(code, files)
             check = partial(trace.check_trace, code, one.model, recording)
             verdict = check(replace(options, goes_on=goes_on, watched=seen))
         except (LoadError, TraceError, CheckingError) as error:

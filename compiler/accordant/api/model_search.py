@@ -17,6 +17,7 @@ from accordant_runtime.membership import by_role, make_cluster, parameters
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.campaign import CampaignResult, Plan, Reproduced
 from accordant_runtime.simulation.faults import PRESETS
+from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.shrink import Shrunk
 
@@ -65,7 +66,8 @@ def _found(
     sizes = {role: len(ids) for role, ids in by_role(module, cluster).items()}
     sizes |= parameters(module, cluster)
     found = explore(model, ExploreOptions(sizes=sizes, seconds=seconds, claims=claims)).found
-    schedule = None if found is None else schedule_of(model, found.trace, module)
+    plain = module if (mixture := mixture_of(module)) is None else mixture.plain
+    schedule = None if found is None else schedule_of(model, found.trace, plain)
     if found is None or schedule is None:
         return None
     monitor = Monitor(model, invariants=plan.invariants)

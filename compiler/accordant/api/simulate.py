@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from accordant_runtime.checking import CheckingError
 from accordant_runtime.codec import Json
@@ -26,6 +26,7 @@ from accordant_runtime.simulation.campaign import (
     run_campaign,
 )
 from accordant_runtime.simulation.faults import PRESETS
+from accordant_runtime.simulation.mixed import mixture_of
 
 from accordant import library
 from accordant.api import calls
@@ -34,14 +35,18 @@ from accordant.api.members import constants_of
 from accordant.api.overwriting import schedule_path
 from accordant.api.replay import SimulateResult, Verdict, run_schedule
 from accordant.api.result import UNFINISHED, Views, joined
+from accordant.api.verdicts import MODES, Mode, previous_of
 from accordant.errors import UsageError
-from accordant.frontend import Compiled, compile_spec_of
+from accordant.frontend import Compiled, compile_file, compile_spec_of
 from accordant.model.system import Model
 from accordant.report.ci.outcome import Outcome
 from accordant.report.html.document import Part
 from accordant.report.json.simulate import campaign_data
 from accordant.report.text.plurals import plural
 from accordant.report.text.simulate import campaign_lines, failure_lines, step_lines
+
+if TYPE_CHECKING:
+    from accordant.api.mixed import Mixed
 
 _CHOICES = 32
 """How many different constants seeds have, where not all are allowed."""
@@ -53,6 +58,8 @@ _CHOOSING = 10.0
 def simulate(
     module: PathLike,
     *,
+    previous: PathLike | Iterable[PathLike] = (),
+    mode: Mode | None = None,
     nodes: Mapping[str, int] | str | None = None,
     constants: PathLike | None = None,
     seeds: int = 100,
@@ -71,30 +78,43 @@ def simulate(
     """Run a generated module under faults, and check every step against the spec's model.
 
     With `replay`, a saved schedule runs in place of the seeds. `save` is the file for the shrunk
-    schedule of a violation; True names it after the seed.
+    schedule of a violation; True names it after the seed. With `previous` or `mode`, the nodes
+    start in earlier versions and upgrade during each run; `module` may then be a spec.
     """
     calls.check_flags(safety_only=safety_only)
     calls.check_integers(1, seeds=seeds, steps=steps)
     calls.check_integers(None, first_seed=first_seed)
     calls.check_choice("check", check, "every", "end", "off")
     calls.check_choice("faults", faults, "all", "none")
+    if mode is not None:
+        calls.check_choice("mode", mode, *MODES)
+    old = previous_of(previous)
     path = locate(calls.path_of("module", module, library.module))
     target = save if isinstance(save, bool) else calls.path_of("save", save)
     with calls.calling(progress) as call:
         try:
-            code, one = load(path), None
-            call.begin(code.PROTOCOL)
-            if check != "off":
-                source = None if spec is None else calls.path_of("spec", spec, library.spec)
-                one = compile_spec_of(code, path, source, "run without checks with --check off")
-            if replay is not None:
+            source = None if spec is None else calls.path_of("spec", spec, library.spec)
+            taken = replay
+            if not (taken is None or isinstance(taken, Schedule)):
+                taken = calls.path_of("replay", taken)
+            one: Compiled | None = None
+            if old or mode:
+                mixed = _mixed(path, source, old, mode, taken)
+                code, file, named = mixed.module, mixed.path, f"{path} {mixed.arguments}"
+                one = None if check == "off" else mixed.composed
+                call.begin(code.PROTOCOL)
+            else:
+                code, file, named = load(path), path, str(path)
+                call.begin(code.PROTOCOL)
+                if check != "off":
+                    one = compile_spec_of(code, path, source, "run without checks with --check off")
+            if taken is not None:
                 when: Literal["every", "end"] = "end" if check == "end" else "every"
-                taken = replay if isinstance(replay, Schedule) else calls.path_of("replay", replay)
                 return call.report(run_schedule(code, path, one, taken, when))
             sizes = calls.sizes_of("--nodes", nodes)
             given = None if constants is None else calls.path_of("constants", constants)
             plan = Plan(
-                module=str(path),
+                module=str(file),
                 sizes=sizes,
                 constants=constants_of(code, sizes, given),
                 choices=() if one is None else _choices(code, one.model, sizes),
@@ -109,11 +129,28 @@ def simulate(
             )
             with calls.worker_pool(workers) as pool:
                 result = run_campaign(plan, partial(_advance, call, code, path), pool)
-            return call.report(_result(code, one, plan, result, target, call))
+            return call.report(_result(code, one, plan, result, target, call, path, named))
         except CheckingError as error:
             raise UsageError(f"{error}, or run without checks with --check off") from None
         except (LoadError, ClusterError, ConfigError, CampaignError) as error:
             raise UsageError(str(error)) from None
+
+
+def _mixed(
+    path: Path,
+    spec: Path | None,
+    old: tuple[Path, ...],
+    mode: Mode | None,
+    replay: Path | Schedule | None,
+) -> Mixed:
+    """Return the module that runs the versions `old` and the module or spec at `path`."""
+    from accordant.api.mixed import for_simulation, upgrade_of
+
+    if path.suffix == ".accord":
+        return for_simulation(upgrade_of(compile_file(path), old, mode), None, replay)
+    built = load(path)
+    new = compile_spec_of(built, path, spec, "give the spec in place of the module")
+    return for_simulation(upgrade_of(new, old, mode), built, replay)
 
 
 def _advance(call: Call, module: Module, path: Path, state: Progress) -> None:
@@ -133,8 +170,11 @@ def _result(
     result: CampaignResult,
     save: bool | Path,
     call: Call,
+    path: Path,
+    named: str,
 ) -> SimulateResult:
-    model, path = plan.model, Path(plan.module)
+    """Return the result for the module at `path`, which the command line has `named`."""
+    model = plan.model
     broken = _broken(module, model, plan, result)
     violation, seed = (None, None) if broken is None else (broken.violation, broken.seed)
     shrunk = broken.reproduced.shrunk.schedule if broken and broken.reproduced else None
@@ -152,13 +192,13 @@ def _result(
     data = campaign_data(module, model, result, broken, saved, verdict)
     text = joined(campaign_lines(module, model, result, verdict, plan.check))
     if broken is not None:
-        text += joined(failure_lines(module, path, broken, saved))
+        text += joined(failure_lines(module, named, broken, saved))
 
     def outcomes() -> Iterator[Outcome]:
         from accordant.report.ci.runs import of_simulation
 
         yield from of_simulation(
-            plan.module,
+            str(path),
             module.PROTOCOL,
             model,
             violation,
@@ -228,4 +268,8 @@ def _choices(
     members = by_role(module, cluster)
     totals = {role: len(ids) for role, ids in members.items()}
     states = fitting(model, totals, parameters(module, cluster), _CHOOSING)
-    return tuple(encoded(model, state, module, members) for state in islice(states, _CHOICES))
+    choices = tuple(encoded(model, state, module, members) for state in islice(states, _CHOICES))
+    for change in mixture.changes if (mixture := mixture_of(module)) else ():
+        for constants in (constants for choice in choices for constants in choice.values()):
+            constants.pop(change.born, None)  # the simulator chooses the first versions
+    return choices

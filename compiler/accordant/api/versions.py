@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Literal
 
-from accordant.check import checked
-from accordant.emit.upgrades import Move, Previous, stored
+from accordant.emit.upgrades import Move, Previous
 from accordant.frontend import Compiled
+from accordant.upgrade import migrations
 
 
 def previous(
@@ -19,16 +19,9 @@ def previous(
     earlier: tuple[str, ...] = (),
 ) -> Previous:
     """Return the entry of `UPGRADES` for the upgrade from `old` to `new`."""
+    found = migrations(old, new)
     moves = {
-        "upgrade": _moves(old.protocol, new.protocol),
-        "rollback": _moves(new.protocol, old.protocol),
+        direction: {role: Move(m.kept, m.request, m.reads, m.writes) for role, m in roles.items()}
+        for direction, roles in found.moves.items()
     }
-    return Previous(old.protocol, proved, reason, rollback, moves, None, earlier)
-
-
-def _moves(source: checked.Protocol, target: checked.Protocol) -> dict[str, Move]:
-    had = {role.type.name: stored(source, role) for role in source.roles}
-    return {
-        role.type.name: Move(tuple(n for n in stored(target, role) if n in had[role.type.name]))
-        for role in target.roles
-    }
+    return Previous(old.protocol, proved, reason, rollback, moves, found.protocol, earlier)

@@ -85,6 +85,8 @@ def simulate(options: Namespace) -> int:
     with output(options, "simulate") as shown:
         return accordant.simulate(
             options.module,
+            previous=options.previous,
+            mode=options.mode,
             nodes=options.nodes,
             constants=options.constants,
             seeds=options.seeds,
@@ -109,6 +111,8 @@ def check_trace(options: Namespace) -> int:
             options.directory,
             spec=options.spec,
             module=options.module,
+            previous=options.previous,
+            mode=options.mode,
             properties=options.properties,
             safety_only=options.safety_only,
             timeout=options.timeout,

@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from accordant.check import checked
-from accordant.emit.effects import durability
 from accordant.emit.identity import spec_hash
 from accordant.emit.text import docstring, literal
 from accordant.emit.wrap import wrap
@@ -59,13 +58,6 @@ class Previous:
 def legacy_hash(protocol: checked.Protocol) -> str:
     """Return `LEGACY_SHA256`. It reads one file, and no older module has imports."""
     return spec_hash(protocol) if protocol.imports else digest(protocol.source)
-
-
-def stored(protocol: checked.Protocol, role: checked.Role) -> list[str]:
-    """Return the variables that a node of a role keeps on disk, `state` among them."""
-    kept = durability(protocol, role)
-    state = ["state"] if role.states and kept.state else []
-    return state + [variable.name for variable in role.variables if kept.keeps(variable)]
 
 
 def summary(previous: Previous) -> str:

@@ -209,8 +209,8 @@ class _Reader:
     """Reads files of one cluster: what the first says of it, the others must say too.
 
     Only the members of open roles may differ. `transient` are those that some record does not list,
-    and `senders` the nodes whose messages were delivered. `clusters` and each node's `constants` are
-    by version, which is 0 unless the module is mixed.
+    and `senders` the nodes whose messages were delivered. `clusters` and each node's `constants`
+    are by version, which is 0 unless the module is mixed.
     """
 
     def __init__(self, module: Module, members: Mapping[str, list[NodeId]]) -> None:

@@ -6,8 +6,11 @@ conversion. The check runs on the composition of the versions (`simulation/mixed
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import replace
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
 from random import Random
 from typing import Any
 
@@ -19,6 +22,32 @@ from accordant_runtime.simulation.links import InFlight
 from accordant_runtime.simulation.mixed import Mixture
 from accordant_runtime.step import Deliver
 from accordant_runtime.versions import cluster_fields, convert_constants
+
+
+@dataclass(slots=True)
+class Incarnation:
+    """The version of an incarnation in the trace at `path`, and the times of its records."""
+
+    path: Path
+    sha256: str
+    start: int
+    end: int
+
+
+def incarnations(path: Path) -> list[Incarnation]:
+    """Skim a trace. Malformed records are skipped here; the reader reports them."""
+    found: list[Incarnation] = []
+    with suppress(OSError), path.open("rb") as file:
+        for line in file:
+            if b'"begin"' in line or line.startswith(b'{"batch"'):
+                with suppress(ValueError, RecursionError):
+                    match json.loads(line):
+                        case {"begin": {"spec_sha256": str(sha256)} as begin}:
+                            time = begin["time"] if isinstance(begin.get("time"), int) else 0
+                            found.append(Incarnation(path, sha256, time, time))
+                        case {"batch": _, "time": int(time)} if found:
+                            found[-1].end = time
+    return found
 
 
 def composed_cluster(mixture: Mixture, clusters: Mapping[int, Any]) -> Any:

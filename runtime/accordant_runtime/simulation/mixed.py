@@ -44,6 +44,8 @@ Names: TypeAlias = Mapping[tuple[str, str, str], str]
 ABSENT: Final = object()
 """The value of a variable that a node's present version does not have."""
 
+_NONE: Final[Answers] = {}
+
 _VERSION: Final = ""
 """The variable under which a node stores its version; no spec has one of that name."""
 
@@ -242,28 +244,28 @@ class MixedNode:
         self._readers = version.readers(self.ROLE)
 
     def deliver(
-        self, message: Any, sender: NodeId, answers: Answers = {}, now: int | None = None
+        self, message: Any, sender: NodeId, answers: Answers = _NONE, now: int | None = None
     ) -> Effects | None:
         """Handle a message."""
         return self._step(Deliver(self.id, sender, message, now=now), answers)
 
     def request(
-        self, request: Any, answers: Answers = {}, now: int | None = None
+        self, request: Any, answers: Answers = _NONE, now: int | None = None
     ) -> Effects | None:
         """Handle a client's request, or change the version."""
         if type(request) in self._mixture.controls:
             return self._change(*self._mixture.controls[type(request)])
         return self._step(Request(self.id, request, now=now), answers)
 
-    def timeout(self, timer: Any, answers: Answers = {}, now: int | None = None) -> Effects | None:
+    def timeout(self, timer: Any, answers: Answers = _NONE, now: int | None = None) -> Effects | None:
         """Handle a timer that fired."""
         return self._step(Timeout(self.id, timer, now=now), answers)
 
-    def start(self, answers: Answers = {}, now: int | None = None) -> Effects | None:
+    def start(self, answers: Answers = _NONE, now: int | None = None) -> Effects | None:
         """Handle the node's first start."""
         return self._step(Start(self.id, now=now), answers)
 
-    def recover(self, answers: Answers = {}, now: int | None = None) -> Effects | None:
+    def recover(self, answers: Answers = _NONE, now: int | None = None) -> Effects | None:
         """Handle the first moment after a crash or a change of version."""
         return self._step(Recover(self.id, now=now), answers)
 

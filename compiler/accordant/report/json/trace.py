@@ -20,6 +20,8 @@ def verdict_data(compiled: Compiled, module: Module, verdict: TraceVerdict) -> d
         case Conforms(steps=steps, undone=undone, lives=lives):
             if verdict.operations:
                 data["operations"] = dict(verdict.operations)
+            if verdict.upgrades or verdict.rollbacks:
+                data |= {"upgrades": verdict.upgrades, "rollbacks": verdict.rollbacks}
             return {**data, "verdict": "conforms", "steps": steps, "undone": undone, "lives": lives}
         case Unfinished(steps=steps, total=total, reason=reason, assumed=lines):
             unknown = {"verdict": "unknown", "reason": reason, "steps": steps, "total": total}

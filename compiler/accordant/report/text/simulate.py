@@ -12,6 +12,7 @@ from accordant_runtime.contract import NANOSECONDS, Module, links
 from accordant_runtime.schedule import Schedule, encode_step
 from accordant_runtime.shared import encode_shared
 from accordant_runtime.simulation.campaign import CampaignResult, Failure
+from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.replay import Replay
 from accordant_runtime.step import Deliver, Tick
 
@@ -39,6 +40,11 @@ def campaign_lines(
     yield (f"  checked   {checked[check]}")
     for claim in () if model is None or check == "off" else model.linearizabilities:
         yield f"            {claim.name}: the history of each run checked against {claim.object}"
+    if (mixture := mixture_of(module)) is not None:
+        hashes = " to ".join(version.module.SPEC_SHA256[:8] for version in mixture.versions)
+        last = mixture.changes[-1]
+        how = "after a full stop" if last.stop else "rolling"
+        yield f"  versions  {hashes}, {how}{' and back' if last.rollback else ''}"
     yield (f"  repeated  {plural(result.repeated, 'seed')} run twice and compared")
     outputs = ", ".join(f"{name} {count:,}" for name, count in sorted(result.outputs.items()))
     yield (f"  outputs   {outputs or 'none'} (in {plural(result.reached, 'seed')})")
@@ -66,8 +72,8 @@ def _coverage(model: Model, result: CampaignResult) -> Iterator[str]:
             yield f"  never ran {name}: {why}"
 
 
-def failure_lines(module: Module, path: Path, broken: Failure, saved: Path | None) -> Iterator[str]:
-    """Yield a violation and its schedule; `path` is the module's file."""
+def failure_lines(module: Module, path: Path | str, broken: Failure, saved: Path | None) -> Iterator[str]:
+    """Yield a violation and its schedule; `path` is the module's file, with its options."""
     place = "found by model checking" if broken.seed is None else f"in seed {broken.seed}"
     yield (f"violation {place}: {broken.violation}")
     if broken.reproduced is None:
@@ -101,6 +107,10 @@ def replay_lines(
 def _numbered(module: Module, schedule: Schedule) -> Iterator[str]:
     if shared := encode_shared(module, schedule.cluster):
         yield f"       shared constants: {json.dumps(shared)}"
+    if (mixture := mixture_of(module)) is not None:
+        for index, change in enumerate(mixture.changes, 2):
+            if born := [id for id, given in schedule.constants.items() if given.get(change.born)]:
+                yield f"       first started in version {index}: {', '.join(born)}"
     if schedule.clocks:
         yield f"       clocks start at {_readings(schedule.clocks.items())}"
     for number, line in enumerate(step_lines(module, schedule), 1):

@@ -50,6 +50,9 @@ def verdict_lines(
         case Conforms(steps=steps, undone=undone, lives=lives):
             yield (f"{name}: {plural(steps, 'step')}, all conform to the model ({seconds:.1f} s)")
             yield (f"  {plural(lives, 'node incarnation')}")
+            if verdict.upgrades or verdict.rollbacks:
+                upgrades, back = plural(verdict.upgrades, "upgrade"), verdict.rollbacks
+                yield f"  {upgrades} and {plural(back, 'rollback')}, whose migrations conform too"
             for claim, count in verdict.operations:
                 yield (f"  {claim}: its history of {plural(count, 'operation')} is linearizable")
             if undone:
