@@ -58,6 +58,8 @@ class Runner(Protocol):
 
     They are `nodes`, `answers`, `constants` and `shared`, as in `Cluster`. With `check`, what the
     nodes do is held to the model of the module's spec, if the spec is where the module says.
+    `upgrade_to` is a newer module that the body may pass to `cluster.upgrade`, and
+    `upgrade_options` are the options that it passes with it.
     """
 
     def __call__(

@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 import time
 import warnings
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final, NoReturn, TypeAlias, assert_never
@@ -27,13 +28,18 @@ from accordant_runtime.checking.trace import (
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.errors import Violated
 from accordant_runtime.cluster.simulated import SimulatedCluster
+from accordant_runtime.cluster.simulated_upgrade import UpgradingCluster
+from accordant_runtime.cluster.upgrade_data import UpgradeOptions
+from accordant_runtime.contract import Module
 from accordant_runtime.load import LoadError, ModuleLike, load, locate
 
+from accordant.api.mixed import for_simulation, for_traces
+from accordant.api.upgrade_plan import Plan
 from accordant.check.imports import imported
 from accordant.diagnostics import SpecError
 from accordant.diagnostics.render import render
 from accordant.errors import UsageError
-from accordant.frontend import compile_spec_of
+from accordant.frontend import compile_file, compile_spec_of, is_built_from
 from accordant.model.system import Model
 from accordant.report.text.trace import HEADLINES, why_unfinished
 from accordant.syntax import load as load_spec
@@ -44,8 +50,24 @@ CHECK_SECONDS: Final = 30.0
 """How long the check of a test's traces may take."""
 
 
-def run_on_simulator(module: ModuleLike, body: Body, *, check: bool = True, **options: Any) -> None:
+def run_on_simulator(
+    module: ModuleLike,
+    body: Body,
+    *,
+    check: bool = True,
+    upgrade_to: ModuleLike | None = None,
+    upgrade_options: UpgradeOptions | None = None,
+    **options: Any,
+) -> None:
     """Run a body on the simulator; see `Runner`."""
+    if upgrade_to is not None:
+        with _reported():
+            old, new = load(module), load(upgrade_to)
+            mixed = for_simulation(_upgrade(module, upgrade_to), new, None)
+        if check:
+            options.setdefault("observer", Monitor(mixed.composed.model))
+        _run(UpgradingCluster(mixed.module, old, new, added=upgrade_options, **options), body)
+        return
     model = _model(locate(module)) if check else None
     if model is not None:
         options.setdefault("observer", Monitor(model))
@@ -53,14 +75,57 @@ def run_on_simulator(module: ModuleLike, body: Body, *, check: bool = True, **op
 
 
 def run_on_processes(
-    directory: Path, module: ModuleLike, body: Body, *, check: bool = True, **options: Any
+    directory: Path,
+    module: ModuleLike,
+    body: Body,
+    *,
+    check: bool = True,
+    upgrade_to: ModuleLike | None = None,
+    upgrade_options: UpgradeOptions | None = None,
+    **options: Any,
 ) -> None:
     """Run a body on processes, which leave what they have in `directory`; see `Runner`."""
-    model = _model(locate(module)) if check else None
-    data = options.setdefault("data", directory)
+    with _reported():
+        plan = _upgrade(module, upgrade_to) if check and upgrade_to is not None else None
+    model = _model(locate(module)) if check and plan is None else None
+    traces = Path(options.setdefault("data", directory)) / "traces"
     _run(Cluster(module, **options), body)
-    if model is not None and options.get("trace", True):
-        _check_traces(locate(module), model, Path(data) / "traces")
+    if not options.get("trace", True):
+        return
+    if model is not None:
+        path = locate(module)
+        _check_traces(load(path), model, traces, str(path.parent / load(path).SPEC))
+    elif plan is not None and upgrade_to is not None:
+        with _reported():
+            old = [Path(one.source.path) for one in plan.old]
+            code, one = for_traces(trace_files(traces), plan.new, load(upgrade_to), old)
+        _check_traces(code, one.model, traces, f"{plan.new.source.path} --from {old[0]}")
+
+
+def _upgrade(old: ModuleLike, new: ModuleLike) -> Plan:
+    """Return the specs of two modules. The old one may be among the new one's `upgrades from`."""
+    path, module = locate(new), load(old)
+    compiled = compile_spec_of(load(path), path, None, "restore the spec")
+    folder = Path(compiled.source.path).parent
+    places = [folder / name for name in compiled.protocol.previous]
+    for place in (locate(old).parent / module.SPEC, *places):
+        if place.is_file() and is_built_from(module, before := compile_file(place)):
+            return Plan((before,), compiled, None)
+    raise UsageError(
+        f"the spec of {locate(old)} was not found; keep a copy of it, and name that with "
+        f"`upgrades from` in {compiled.source.path}"
+    )
+
+
+@contextmanager
+def _reported() -> Iterator[None]:
+    """Fail the test with what is wrong with modules, specs or traces."""
+    try:
+        yield
+    except SpecError as error:
+        _fail(render(error.diagnostics, color=False))
+    except (UsageError, LoadError, TraceError) as error:
+        _fail(str(error))
 
 
 def _run(cluster: Any, body: Body) -> None:
@@ -88,14 +153,10 @@ def _model(path: Path) -> Model | None:
     spec = path.parent / module.SPEC
     if not spec.exists():
         return None
-    try:
+    with _reported():
         source = load_spec(spec)
         texts = tuple(file.text for file in (source, *imported(source)))
         return _compiled(path.resolve(), module.SPEC_SHA256, texts)
-    except UsageError as error:
-        _fail(str(error))
-    except SpecError as error:
-        _fail(render(error.diagnostics, color=False))
 
 
 @lru_cache
@@ -104,13 +165,13 @@ def _compiled(path: Path, checksum: str, texts: tuple[str, ...]) -> Model:
     return compile_spec_of(load(path), path, None, "run the test with check=False").model
 
 
-def _check_traces(path: Path, model: Model, directory: Path) -> None:
+def _check_traces(module: Module, model: Model, directory: Path, spec: str) -> None:
     """Hold the steps of all nodes to the model.
 
     Where the module was proved, the properties are evaluated at the end only: they hold, if they
     are still those that were proved.
     """
-    module, end = load(path), time.monotonic() + CHECK_SECONDS
+    end = time.monotonic() + CHECK_SECONDS
     options = TraceOptions(
         properties=None if module.PROVED else 1, goes_on=lambda *_: time.monotonic() < end
     )
@@ -125,7 +186,6 @@ def _check_traces(path: Path, model: Model, directory: Path) -> None:
             pass
         case Deviates(kind=kind, name=name, detail=detail, place=place):
             where = "" if place is None else f"\nthe step is recorded at {place.path}:{place.line}"
-            spec = path.parent / module.SPEC
             _fail(
                 f"{HEADLINES[kind]}: {name}: {detail:.300}{where}\n"
                 f"run `accordant check-trace {directory} --spec {spec}` for details"

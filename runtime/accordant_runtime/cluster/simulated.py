@@ -100,7 +100,7 @@ class SimulatedCluster:
         shared: Mapping[str, object] | None = None,
     ) -> None:
         try:
-            self.module = load(module)
+            self.module = self._code = load(module)
             self._cluster = cluster_with(self.module, nodes, shared or {})
             self._roles = roles = members_of(self.module, self._cluster)
             given = constants_by_node(self.module, roles, constants or {})
@@ -124,12 +124,12 @@ class SimulatedCluster:
 
     async def __aenter__(self) -> SimulatedCluster:
         for id, role in self._roles.items():
-            self._nodes[id] = Node(self.module, self._cluster, id, role, self._constants[id])
+            self._nodes[id] = Node(self._code, self._cluster, id, role, self._constants[id])
         if self._observer is not None:
             code = {node.id: node.code for node in self._nodes.values()}
             if self._world.clocks is not None:
                 self._show_clocks(self._world.clocks)
-            self._observer.begin(self.module, self._cluster, code)
+            self._observer.begin(self._code, self._cluster, code)
             self._judge()
         for id in self._roles:
             self._step(Start(id))
@@ -180,7 +180,7 @@ class SimulatedCluster:
     async def kill(self, node: NodeId) -> None:
         """Crash a node, or pause it if its role only pauses; see `Driver`."""
         member = self._node(node)
-        if member.up and member.role in pausing(self.module):
+        if member.up and member.role in pausing(self._code):
             member.up = False
         elif member.up:
             step = Crash(node)
@@ -194,14 +194,20 @@ class SimulatedCluster:
         await self.kill(node)
         member = self._nodes[node]
         self._world.release()
-        if member.role in pausing(self.module):
+        if member.role in pausing(self._code):
             member.up = True
+            self._convert(member)
             return
-        if member.role in stopping(self.module):
+        if member.role in stopping(self._code):
             raise ClusterFailure(f"{node} has gone down, and a {member.role} cannot restart")
         member.boot()
         self._after(Restart(node), member, ())
+        self._convert(member)
         self._step(Recover(node))
+
+    def _convert(self, member: Node) -> bool:
+        """Change the version of a node that comes up, if that is due; here there is only one."""
+        return False
 
     async def partition(self, groups: Iterable[Iterable[NodeId]]) -> None:
         """Part the nodes; see `Driver`."""
