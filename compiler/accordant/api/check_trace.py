@@ -85,8 +85,8 @@ def check_trace(
                 raise UsageError(
                     f"{module} was not built from the current version of {one.source.path}"
                 )
-            files = trace_files(folder)
-            code, one = for_traces(files, one, code, previous_of(previous), mode)
+            files, old = trace_files(folder), previous_of(previous)
+            code, one = for_traces(files, one, code, old, mode, properties=every != 0)
             recording = read_recording(code, files)
             check = partial(trace.check_trace, code, one.model, recording)
             verdict = check(replace(options, goes_on=goes_on, watched=seen))

@@ -76,11 +76,14 @@ def for_traces(
     built: Module,
     old: Sequence[Path] = (),
     mode: Mode | None = None,
+    *,
+    properties: bool = True,
 ) -> tuple[Module, Compiled]:
     """Return the module and the spec to check traces against; `built` is the module of `new`.
 
     If the traces have other versions, these are `old` or the spec's `upgrades from`. Without a
-    `mode`, it is the one that the traces show.
+    `mode`, it is the one that the traces show. A full stop conforms to the rolling model too, but
+    the `properties` need not hold there.
     """
     if not (old or new.protocol.previous):
         return built, new  # the reader reports a version that is not known
@@ -106,9 +109,11 @@ def for_traces(
     ]
     ended = max(life.end for life in lives if order[life.sha256] < last)
     stopped = ended < min(life.start for life in lives if order[life.sha256] == last)
+    entry = upgrades(built).get(spec_hash(known[last - 1].protocol))
+    stopped = stopped and (properties if entry is None else entry.proved != "rolling")
     modes: tuple[Mode, ...] = ("stop", "rolling") if stopped else ("rolling", "stop")
     modes = ("rollback",) if any(change < 0 for change in changes) else modes
-    plan = Plan(tuple(known[first:last]), known[last], mode)
+    plan = Plan(tuple(known[first:last]), known[last], plan.mode)
     mixed = _mixed(next(_compositions(plan, modes)), built if known[last] is new else None)
     return mixed.module, mixed.composed
 

@@ -279,7 +279,7 @@ class MixedNode:
     def _change(self, index: int, kind: str) -> Effects | None:
         mixture, forward = self._mixture, kind == "upgrade"
         if kind == "stop":
-            return None if self._index > index else []
+            return []
         old, new = mixture.versions[index : index + 2]
         if self._version is not (old if forward else new) or self.ROLE not in old.module.ROLES:
             return None
