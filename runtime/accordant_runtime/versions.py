@@ -134,7 +134,8 @@ class Upgrade:
             own = {name: getattr(code, name) for name in Types(module).constants(type(code))}
             constants |= convert_constants(type(code), class_, into[code], own)
         node = class_(source.id, migration.Cluster(**fields), (), **constants)
-        for name, other in plan["reads"].items():
+        kept = [(name, plan["writes"].get(name, name)) for name in plan["kept"]]
+        for name, other in (*kept, *plan["reads"].items()):
             value = _read(into[source], source, name, node, other)
             shape = _shape(into[source].target, node, other)
             setattr(node, node.VARIABLES[other], _mutable(shape, value))

@@ -32,7 +32,7 @@ def runs(mixed: Mixed, seeds: int) -> tuple[list[Run], list[Violation]]:
 
 
 PAUSING = tuple(
-    changed(text, ("Warehouse single:", "Warehouse single, never crashes:"))
+    changed(text, ("Warehouse single:", "Warehouse single never crashes:"))
     for text in (ORDERS, ORDERS_2)
 )
 
@@ -91,7 +91,7 @@ def test_a_forgotten_migration_shrinks_and_replays(tmp_path: Path) -> None:
 def test_the_mode_is_what_the_module_says_was_proved(tmp_path: Path) -> None:
     old, new = build(tmp_path, ORDERS, ORDERS_2, "stop")
     result = accordant.simulate(new, previous=old, seeds=2, steps=50, jobs=1)
-    assert result.status == "no violation"
+    assert result.status == "no violation", str(result)
     assert "after a full stop" in str(result)
 
 

@@ -106,7 +106,7 @@ def test_mixed_traces_conform(
     faults = record(tmp_path, old, new, mode, 1)
     result = checked(tmp_path, properties=properties)
     assert result.status == "conforms", str(result)
-    assert result.to_json()["upgrades"] == faults["upgrades"] > 0
+    assert result.data["upgrades"] == faults["upgrades"] > 0
 
 
 def rewrite(path: Path, change: Callable[[dict[str, Any]], object]) -> None:
@@ -125,7 +125,7 @@ def test_a_message_that_was_converted_wrongly_deviates(tmp_path: Path) -> None:
 
     rewrite(tmp_path / "w1.trace", other_order)
     result = checked(tmp_path)
-    assert (result.status, result.to_json()["kind"]) == ("deviates", "causality")
+    assert (result.status, result.data["kind"]) == ("deviates", "causality")
 
 
 def test_every_version_must_be_named(tmp_path: Path) -> None:
@@ -183,4 +183,4 @@ def test_a_broadcast_may_not_skip_a_known_member(tmp_path: Path) -> None:
 
 def test_a_joiner_cannot_receive_what_was_broadcast_before_it(tmp_path: Path) -> None:
     result = gossip(tmp_path, {"early": ["b", "a"], "late": ["a", "b", "c", "d"]}, "early")
-    assert (result.status, result.to_json()["kind"]) == ("deviates", "causality")
+    assert (result.status, result.data["kind"]) == ("deviates", "causality")

@@ -75,7 +75,7 @@ ORDERS_2 = changed(
 
 
 def on_fifo(text: str) -> str:
-    return changed(text, ("opaque Order\n", "opaque Order\nnetwork: fifo\n"))
+    return changed(text, ("opaque Order\n", "opaque Order\nnetwork fifo\n"))
 
 
 ELECTION = """\
@@ -119,7 +119,7 @@ union Change:
 request Write(key: Key, level: Level)
 request Wipe
 output Applied(count: int)
-ask wanted(key: Key): Level
+ask wanted(key: Key): bool
 message Copy(change: Change, epoch: Epoch)
 
 role Store:
@@ -132,14 +132,14 @@ role Store:
     timer expire(key: Key) after 20 to 40
 
     on request Write(key, level):
-        pick next: Epoch above epoch
-        epoch := next
-        broadcast Copy(Put(Entry(key, level)), next) to Store
+        pick fresh in Epoch where fresh > epoch
+        epoch := fresh
+        broadcast Copy(Put(Entry(key, level)), fresh) to Store
         arm expire(key)
     on request Wipe when not strict: broadcast Copy(Clear, epoch) to Store
     on timeout expire(key):
-        let level = ask wanted(key)
-        levels[key] := some level
+        let still = ask wanted(key)
+        if not still: levels[key] := some Low
     on Copy(change, _) from peer when len(log) < 5:
         log := log + [change]
         count += 1

@@ -17,6 +17,7 @@ from operator import attrgetter
 from types import ModuleType
 from typing import Any, ClassVar, Final, TypeAlias, cast
 
+from accordant_runtime.codec import Codec
 from accordant_runtime.contract import (
     Answers,
     Effects,
@@ -297,6 +298,8 @@ class MixedNode:
             if isinstance(error.__cause__, AssertionError | IndexError):
                 raise AssertionError(str(error)) from None
             raise
+        encode = Codec(mixture.versions[index + forward].module).encode
+        rows.sort(key=lambda row: (row.variable, repr(encode(row.keys))))  # not in hash order
         self._boot(index + forward, rows)
         write = mixture.plain.Write
         gone = (write(row.variable, row.keys, row.value, True) for row in before)
