@@ -159,7 +159,10 @@ SHAPES_2 = changed(
     ("    Clear\n", "    Clear\n    Mark\n"),
     ("Copy(Clear, epoch)", "Copy(Mark, epoch)"),
     ("count: int = 1", "count: int = 7\n    durable sizes: list int"),
-    ("    on request Wipe", "    on upgrade: sizes := [old(count), len(old(log))]\n    on request Wipe"),
+    (
+        "    on request Wipe",
+        "    on upgrade: sizes := [old(count), len(old(log))]\n    on request Wipe",
+    ),
 )
 
 

@@ -8,7 +8,7 @@ import shutil
 import tempfile
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cache
 from hashlib import sha256
 from itertools import pairwise
@@ -102,11 +102,7 @@ def for_traces(
     first, last = min(map(order.__getitem__, ran)), max(map(order.__getitem__, ran))
     if first == last:
         return load(_written(_text(known[first]))), known[first]
-    changes = [
-        order[b.sha256] - order[a.sha256]
-        for a, b in pairwise(lives)
-        if a.path == b.path
-    ]
+    changes = [order[b.sha256] - order[a.sha256] for a, b in pairwise(lives) if a.path == b.path]
     ended = max(life.end for life in lives if order[life.sha256] < last)
     stopped = ended < min(life.start for life in lives if order[life.sha256] == last)
     entry = upgrades(built).get(spec_hash(known[last - 1].protocol))

@@ -155,7 +155,7 @@ def _explore_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.set_defaults(run=lazily("checks", "explore"))
 
 
-def _proof_options(parser: Parser) -> None:
+def _upgrade_options(parser: Parser, purpose: str, mode: str) -> None:
     parser.add_argument(
         "--from",
         dest="previous",
@@ -163,13 +163,16 @@ def _proof_options(parser: Parser) -> None:
         default=[],
         type=library.spec,
         metavar="OLD",
-        help="prove the upgrade from this version: a spec, or a module whose spec is unchanged "
-        "(repeatable, oldest first)",
+        help=f"{purpose}: a spec, or a module whose spec is unchanged (repeatable, oldest first)",
     )
-    parser.add_argument(
-        "--mode",
-        choices=("stop", "rolling", "rollback"),
-        help="require this kind of upgrade and check no other (default: check all)",
+    parser.add_argument("--mode", choices=("stop", "rolling", "rollback"), help=mode)
+
+
+def _proof_options(parser: Parser) -> None:
+    _upgrade_options(
+        parser,
+        "prove the upgrade from this version",
+        "require this kind of upgrade and check no other (default: check all)",
     )
     parser.seconds("--timeout", "time limit per spec (default 300)", 300.0)
     parser.count(
@@ -253,6 +256,11 @@ def _simulate_options(commands: argparse._SubParsersAction[Parser]) -> None:
         type=library.spec,
         metavar="SPEC",
         help="the spec (default: the path recorded in the module)",
+    )
+    _upgrade_options(
+        parser,
+        "start the nodes in this version, and upgrade them during each run",
+        "the kind of upgrade (default: the most that was proved, else rolling)",
     )
     parser.file("--replay", "replay this schedule instead of running seeds")
     parser.file(
@@ -379,6 +387,11 @@ def _check_trace_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     parser.add_argument("--spec", type=library.spec, required=True, metavar="SPEC")
     parser.file("--module", "the module that the nodes ran (default: generated from the spec)")
+    _upgrade_options(
+        parser,
+        "an earlier version that nodes ran",
+        "the kind of upgrade to check against (default: the one that the traces show)",
+    )
     parser.add_argument(
         "--properties",
         type=_properties,

@@ -258,7 +258,9 @@ class MixedNode:
             return self._change(*self._mixture.controls[type(request)])
         return self._step(Request(self.id, request, now=now), answers)
 
-    def timeout(self, timer: Any, answers: Answers = _NONE, now: int | None = None) -> Effects | None:
+    def timeout(
+        self, timer: Any, answers: Answers = _NONE, now: int | None = None
+    ) -> Effects | None:
         """Handle a timer that fired."""
         return self._step(Timeout(self.id, timer, now=now), answers)
 

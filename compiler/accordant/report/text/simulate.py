@@ -72,7 +72,9 @@ def _coverage(model: Model, result: CampaignResult) -> Iterator[str]:
             yield f"  never ran {name}: {why}"
 
 
-def failure_lines(module: Module, path: Path | str, broken: Failure, saved: Path | None) -> Iterator[str]:
+def failure_lines(
+    module: Module, path: Path | str, broken: Failure, saved: Path | None
+) -> Iterator[str]:
     """Yield a violation and its schedule; `path` is the module's file, with its options."""
     place = "found by model checking" if broken.seed is None else f"in seed {broken.seed}"
     yield (f"violation {place}: {broken.violation}")
