@@ -7,9 +7,11 @@ longer search. Every proof ends with Houdini on the composed model, so no lemma 
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import product
+from typing import TypeAlias
 
 from msgspec import structs
 
@@ -17,7 +19,8 @@ from accordant.api import inferred
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration, text_of
-from accordant.model.system import Model
+from accordant.model.system import Model, Requested
+from accordant.model.term import Symbol
 from accordant.modelcheck.background import Beside
 from accordant.modelcheck.search import Search
 from accordant.prove.facts import contradictory, prove_facts
@@ -28,7 +31,12 @@ from accordant.prove.vacuity import Evidence, findings
 from accordant.report.text.infer import notes
 from accordant.report.text.plurals import plural
 from accordant.upgrade import Composed, Lemma
+from accordant.upgrade.losses import exact, forgetting, lossy, needed, observed
+from accordant.upgrade.quorums import inclusions, of_all_nodes
 from accordant.verdict import FactProved, Obligation, Reachable
+
+_Lost: TypeAlias = frozenset[Symbol]
+"""The histories of messages that a full stop empties."""
 
 _GLANCE = 3.0
 """Seconds of search for a violation before the slower ways of proving."""
@@ -62,9 +70,16 @@ def attempt(
 class _Proof:
     def __init__(self, composed: Composed, options: VerifyOptions, progress: Progress) -> None:
         self._composed, self._options, self._progress = composed, options, progress
-        self._required = {p.name for p in composed.model.properties if p.kind == "safety"}
-        self._written = {p.name for p in composed.model.properties} - self._required
+        model, requests = composed.model, {step.stop for step in composed.steps}
+        self._required = {p.name for p in model.properties if p.kind == "safety"}
+        self._written = {p.name for p in model.properties} - self._required
+        self._stops = {
+            action.name
+            for action in model.actions
+            if isinstance(action.trigger, Requested) and action.trigger.request in requests
+        }
         self._facts: list[Lemma] = []
+        self._inclusions = ""
         self._notes: list[str] = []
         self._vacuous = ""
 
@@ -75,56 +90,85 @@ class _Proof:
     def decide(self, reusable: bool, seconds: float) -> Attempt:
         """Try everything in turn."""
         composed, options = self._composed, self._options
-        self._facts = self._true_facts()
+        self._find_facts()
         if self._vacuous:
             return self.unknown(self._vacuous)
         plain = [lemma for lemma in composed.lemmas if not lemma.restricted]
-        if reusable and composed.reuses_proofs and self._follows(plain):
-            return self._proved("the old invariants and the migration imply the new ones")
         own = [lemma for lemma in plain if lemma.origin != "old"]
-        if composed.steps[-1].mode != "stop" and not self._filter(own).failed:
-            return self._proved("by the new version's invariants")
-        for known in inferred.stored(composed.model, options.cache) if seconds >= 1 else ():
+        losses = self._losses(own)
+        if composed.steps[-1].mode != "stop":
+            if not self._filter(own, losses[0]).failed:
+                return self._proved("by the new version's invariants")
+        elif reusable and composed.reuses_proofs and self._follows(plain, losses):
+            return self._proved("the old invariants and the migration imply the new ones")
+        remembered = inferred.stored(composed.model, options.cache) if seconds >= 1 else ()
+        for known, lost in product(remembered, losses):
             with suppress(SpecError):
-                if not self._filter(composed.lemmas, known).failed:
+                if not self._filter(composed.lemmas, lost, known).failed:
                     return self._proved(_with(known))
-        safety = _only(composed.model, self._required)
-        self._progress(0, 1, "searching for a counterexample")
-        found = Search(safety).find_violation(
-            None, min(_GLANCE, options.search_seconds, time_left())
-        )
-        if isinstance(found, Reachable):
+        real = exact(_only(composed.model, self._required), self._stops)
+        if (found := self._glance(real)) is not None:
             return self._refuted(found)
-        filtered = self._filter(composed.lemmas, finish=True)
-        if not filtered.failed:
-            return self._proved("by the invariants of both versions")
-        self._notes += _failures("With the invariants of both versions", filtered.failed)
-        if dropped := sorted(self._written - filtered.kept):
+        starts: dict[_Lost, Filtered] = {}
+        for lost in losses:
+            starts[lost] = self._filter(composed.lemmas, lost, finish=True)
+            if not starts[lost].failed:
+                return self._proved("by the invariants of both versions")
+        self._notes += _failures("With the invariants of both versions", starts[losses[0]].failed)
+        if dropped := sorted(self._written - starts[losses[0]].kept):
             self._notes.append(f"Not inductive, so not used: {', '.join(dropped)}.")
-        return self._inferred(safety, filtered, min(seconds, time_left()))
+        keeping = forgetting(_only(composed.model, self._required), self._stops, losses[0])
+        if len(losses) > 1 and self._glance(keeping) is not None:
+            del starts[losses[0]]
+        return self._inferred(real, starts, min(seconds, time_left()))
 
-    def _true_facts(self) -> list[Lemma]:
-        """Return the true facts about quorums of different versions; check for vacuity."""
-        composed = self._composed
-        model = composed.extended(composed.facts).model if composed.facts else composed.model
+    def _glance(self, model: Model) -> Reachable | None:
+        self._progress(0, 1, "searching for a counterexample")
+        seconds = min(_GLANCE, self._options.search_seconds, time_left())
+        found = Search(model).find_violation(None, seconds)
+        return found if isinstance(found, Reachable) else None
+
+    def _find_facts(self) -> None:
+        """Find the true facts about quorums of different versions; check for vacuity."""
+        composed, texts = self._composed, dict(inclusions(self._composed))
+        model = composed.model
+        if composed.facts or texts:
+            model = composed.extended(composed.facts, "".join(texts.values())).model
         self._progress(0, 1, "facts about quorums")
         if contradictory(model):
             self._vacuous = "the versions' assumptions about parameters contradict each other"
-            return []
+            return
         results = prove_facts(model, self._options.cache)
         for result in results:
             if result.kind == "available" and not isinstance(result.verdict, FactProved):
                 self._vacuous = f"there may be no quorum {result.name}"
         true = {r.name for r in results if r.kind == "fact" and isinstance(r.verdict, FactProved)}
-        return [fact for fact in composed.facts if fact.property.name in true]
+        self._facts = [fact for fact in composed.facts if fact.property.name in true]
+        self._inclusions = "".join(text for name, text in texts.items() if name in true)
 
-    def _extended(self, lemmas: Sequence[Lemma], more: Sequence[Declaration] = ()) -> Composed:
-        return self._composed.extended((*self._facts, *lemmas), text_of(more))
+    def _losses(self, lemmas: Sequence[Lemma]) -> list[_Lost]:
+        """Return choices of histories for a stop to empty: those that no lemma needs, and all."""
+        if not self._stops:
+            return [frozenset()]
+        model = self._composed.extended(lemmas).model
+        every = lossy(model) - observed(model)
+        return list(dict.fromkeys((every - needed(p.formula for p in model.properties), every)))
+
+    def _extended(
+        self, lemmas: Sequence[Lemma], lost: _Lost, more: Sequence[Declaration] = ()
+    ) -> Composed:
+        one = self._composed.extended((*self._facts, *lemmas), self._inclusions + text_of(more))
+        return replace(one, model=forgetting(one.model, self._stops, lost - observed(one.model)))
 
     def _filter(
-        self, lemmas: Sequence[Lemma], more: Sequence[Declaration] = (), *, finish: bool = False
+        self,
+        lemmas: Sequence[Lemma],
+        lost: _Lost,
+        more: Sequence[Declaration] = (),
+        *,
+        finish: bool = False,
     ) -> Filtered:
-        model = self._extended(lemmas, more).model
+        model = self._extended(lemmas, lost, more).model
         first = {p.formula: p.name for p in reversed(model.properties)}
         candidates = {*first.values(), *self._written} - self._required
         return self._run(_only(model, self._required | candidates), candidates, finish=finish)
@@ -132,60 +176,56 @@ class _Proof:
     def _run(
         self,
         model: Model,
-        candidates: set[str],
-        assumed: frozenset[str] = frozenset(),
+        candidates: Set[str],
+        assumed: Set[str] = frozenset(),
         *,
         finish: bool = False,
     ) -> Filtered:
+        model = structs.replace(model, axioms=(*model.axioms, *of_all_nodes(self._composed, model)))
         houdini = Houdini(model, candidates, self._options, self._progress)
         filtered = houdini.run(assumed=assumed, finish=finish)
-        requests = {step.stop for step in self._composed.steps}
-        stops = {a.name for a in model.actions if getattr(a.trigger, "request", "") in requests}
-        if not filtered.failed and houdini.excludes(stops):
+        if not filtered.failed and houdini.excludes(self._stops):
             self._vacuous = "the assumptions of `on upgrade` never hold, so the proof is vacuous"
         return filtered
 
-    def _follows(self, lemmas: Sequence[Lemma]) -> bool:
+    def _follows(self, lemmas: Sequence[Lemma], losses: Sequence[_Lost]) -> bool:
         """Whether the full stop alone establishes the new version's invariants.
 
         Before the stop the system is the old version and after it the new one, so their own proofs
         cover all other actions. Lemmas about the composition are proved for all actions first.
         """
-        model = self._extended(lemmas).model
         structure = {one.property.name for one in lemmas if one.origin == "structure"}
         old = {one.property.name for one in lemmas if one.origin == "old"}
-        silent = tuple(structs.replace(action, assertions=()) for action in model.actions)
-        frame = structs.replace(_only(model, structure), actions=silent)
-        houdini = Houdini(frame, structure, self._options, self._progress)
-        framed = houdini.run(assumed=houdini.generated)
-        names = {p.name for p in model.properties} - (structure - framed.kept) - self._written
-        actions = tuple(a for a in model.actions if a.name in self._composed.upgrade_actions)
-        stop = structs.replace(_only(model, names), actions=actions)
-        failed = self._run(stop, set(), frozenset(old | framed.kept)).failed
-        self._notes += _failures("With the old version's invariants", failed)
-        return not failed
+        notes: list[str] = []
+        for lost in losses:
+            model = self._extended(lemmas, lost).model
+            silent = tuple(structs.replace(action, assertions=()) for action in model.actions)
+            frame = structs.replace(_only(model, structure), actions=silent)
+            houdini = Houdini(frame, structure, self._options, self._progress)
+            framed = houdini.run(assumed=houdini.generated).kept
+            names = {p.name for p in model.properties} - (structure - framed) - self._written
+            actions = tuple(a for a in model.actions if a.name in self._composed.upgrade_actions)
+            stop = structs.replace(_only(model, names), actions=actions)
+            failed = self._run(stop, set(), old | framed).failed
+            if not failed:
+                return True
+            if not notes:
+                notes = _failures("With the old version's invariants", failed)
+                self._notes += notes
+        return False
 
-    def _inferred(self, safety: Model, filtered: Filtered, seconds: float) -> Attempt:
+    def _inferred(self, real: Model, starts: Mapping[_Lost, Filtered], seconds: float) -> Attempt:
         """Infer further lemmas, and search for a counterexample meanwhile."""
-        options = self._options
-        suspects = [obligation.name for obligation in filtered.failed]
-        claims = [*self._required, *(c.name for a in safety.actions for c in a.assertions)]
+        suspects = [obligation.name for start in starts.values() for obligation in start.failed]
+        claims = [*self._required, *(c.name for a in real.actions for c in a.assertions)]
         names = [name for name in dict.fromkeys((*suspects, *sorted(claims))) if name in claims]
-        until = Deadline(min(time_left(), options.search_seconds))
-        with Beside(safety, names, until.remaining) as search:
-            if seconds >= 1:
-                lemmas = [
-                    one for one in self._composed.lemmas if one.property.name in filtered.kept
-                ]
-                one = self._extended(lemmas)
-                one = replace(one, model=_only(one.model, self._required | filtered.kept))
-                found = inferred.find_beside(one, options, search, self._progress, seconds)
-                if found is not None and found.complete:
-                    if not self._filter(lemmas, found.invariants).failed:
-                        inferred.keep(self._composed.model, found.invariants, options.cache)
-                        return self._proved(_with(found.invariants))
-                elif found is not None:
-                    self._notes += notes(one, found)
+        until = Deadline(min(time_left(), self._options.search_seconds))
+        with Beside(real, names, until.remaining) as search:
+            for lost, start in starts.items():
+                if seconds >= 1 and not search.has_found:
+                    found = self._completed(start, lost, search, seconds / len(starts))
+                    if found is not None:
+                        return self._proved(_with(found))
             self._progress(0, 1, "searching for a counterexample")
             while not search.has_found and until.remaining > 0 and len(search.answers) < len(names):
                 search.wait(min(0.2, until.remaining))
@@ -195,6 +235,22 @@ class _Proof:
         if time_left() <= 0:
             raise OutOfTime
         return self.unknown("no inductive invariant and no counterexample was found")
+
+    def _completed(
+        self, start: Filtered, lost: _Lost, search: Beside, seconds: float
+    ) -> Sequence[Declaration] | None:
+        """Return inferred invariants that complete the proof, if there are any."""
+        lemmas = [one for one in self._composed.lemmas if one.property.name in start.kept]
+        one = self._extended(lemmas, lost)
+        one = replace(one, model=_only(one.model, self._required | start.kept))
+        found = inferred.find_beside(one, self._options, search, self._progress, seconds)
+        if found is None:
+            return None
+        if found.complete and not self._filter(lemmas, lost, found.invariants).failed:
+            inferred.keep(self._composed.model, found.invariants, self._options.cache)
+            return found.invariants
+        self._notes += notes(one, replace(found, invariants=()))
+        return None
 
     def _proved(self, how: str) -> Attempt:
         model = self._composed.model
