@@ -7,7 +7,7 @@ sense that way: `name` is in scope, and the parameter at that position is a `boo
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Protocol, TypeVar, cast
+from typing import Protocol, TypeVar
 
 from msgspec.structs import replace
 
@@ -89,15 +89,14 @@ def in_order(
     if positional:
         for keyword in ambiguous:
             _warn(place, keyword, compares)
-    left_out = {
-        field: cast("_Argument", tree.NameExpression(tree.Name("_", _LEFT_OUT), span))
-        for field in place.symbols.declarations.defaulted(name, names)
-    }
+    blank = tree.NameExpression(tree.Name("_", _LEFT_OUT), span)
+    left_out: dict[str, _Argument] = dict.fromkeys(
+        place.symbols.declarations.defaulted(name, names), blank
+    )
     if first == len(arguments) or (positional and compares):
-        rest = names[len(arguments) :]
-        return (
-            (*arguments, *map(left_out.__getitem__, rest)) if {*rest} <= {*left_out} else arguments
-        )
+        filled: list[_Argument] = [left_out[n] for n in names[len(arguments) :] if n in left_out]
+        complete = len(arguments) + len(filled) == len(names)
+        return arguments + tuple(filled) if complete else arguments
     given: dict[str, _Argument] = dict(zip(names, arguments[:first], strict=False))
     for argument, keyword in zip(arguments[first:], keywords[first:], strict=True):
         if keyword is None:

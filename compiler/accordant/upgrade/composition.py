@@ -2,7 +2,7 @@
 
 Why it is sound: every run of a real cluster is an execution of the composed model.
 
-- *Steps.* A node's flag says which version it runs. A handler of one version is guarded by the flag,
+- *Steps.* A node's flag says which version it runs. One version's handler is guarded by the flag,
   and is that version's handler up to renaming. Two handlers are merged only if they are equal after
   renaming, or differ in ghost code alone. So the enabled handlers of a node are its version's.
 - *Values.* Filling in added fields with their defaults embeds old values among new ones, and old
@@ -21,9 +21,9 @@ Why it is sound: every run of a real cluster is an execution of the composed mod
 What is proved is the new version's safety, read through `views`, and all assertions.
 
 Why a stop can reuse the proofs of both versions. Before the stop, the old variables take the steps
-of the old model, so its invariants hold. After it, the state as the views show it takes the steps of
-the new model, and an upgrade leaves it unchanged. So it is enough that the stop establishes the new
-invariants, and that the upgrades preserve them.
+of the old model, so its invariants hold. After it, the state as the views show it takes the steps
+of the new model, and an upgrade leaves it unchanged. So it is enough that the stop establishes the
+new invariants, and that the upgrades preserve them.
 """
 
 from __future__ import annotations
@@ -69,9 +69,9 @@ class Composed(Compiled):
     """Versions as one spec. Its properties are the new version's safety and `upgrade invariant`s.
 
     `versions` are oldest first, with one of `steps` between each two. `notes` say what gets lost
-    between them. `lemmas` and `facts` are candidates for `extended`. If it `reuses_proofs`, and both
-    versions are proved, only the `upgrade_actions` need to preserve the lemmas. `whole` is what was
-    lowered: `protocol`, and the assignments that code can't make.
+    between them. `lemmas` and `facts` are candidates for `extended`. If it `reuses_proofs`, and
+    both versions are proved, only the `upgrade_actions` need to preserve the lemmas. `whole` is
+    what was lowered: `protocol`, and the assignments that code can't make.
     """
 
     versions: tuple[Version, ...]
@@ -95,7 +95,7 @@ class Composed(Compiled):
     def extended(self, lemmas: Iterable[Lemma] = (), text: str = "") -> Composed:
         """Return the composition with more facts and invariants.
 
-        `text` has declarations like those of `upgrade invariant`. Raises `SpecError` if it is wrong.
+        `text` declares invariants as `upgrade invariant` does. Raises `SpecError` if it is wrong.
         """
         whole, given = self.whole, [lemma.property for lemma in lemmas]
         if text.strip():

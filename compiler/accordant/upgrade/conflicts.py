@@ -5,20 +5,26 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from accordant.check import checked
+from accordant.diagnostics import Span
 from accordant.emit.effects import given_up
-from accordant.upgrade.extension import field_default
-from accordant.upgrade.pairing import Pairing
+from accordant.upgrade.extension import events_of, field_default
+from accordant.upgrade.pairing import Pairing, Place
 from accordant.upgrade.result import Incompatible, incompatible
 from accordant.upgrade.translation import owner_of
 
 
 def conflicts(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible]:
     """Yield the conflicts between the old protocol, whose newest version is `last`, and the new."""
-    yield from _roles(last, pairing.old, pairing.new)
+    yield from _roles(last, pairing)
     if last is not pairing.old:
         yield from _defaults(last, pairing)
     if not pairing.stop:
         yield from _assumptions(pairing)
+
+
+def is_given_up(protocol: checked.Protocol, role: checked.Role) -> bool:
+    """Whether the nodes of a role can't restart, since others rely on their staying down."""
+    return role.stops and role.type in given_up(protocol)
 
 
 def _failures(protocol: checked.Protocol, role: checked.Role) -> object:
@@ -26,9 +32,8 @@ def _failures(protocol: checked.Protocol, role: checked.Role) -> object:
     return role.never_crashes, role.stops, limits
 
 
-def _roles(
-    last: checked.Protocol, old: checked.Protocol, new: checked.Protocol
-) -> Iterator[Incompatible]:
+def _roles(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible]:
+    old, new = pairing.old, pairing.new
     olds = {role.type: role for role in old.roles}
     if not any(role.type in olds for role in new.roles):
         message = "the versions have no role in common"
@@ -44,8 +49,10 @@ def _roles(
             message = f"the role {role.type} is `single` in only one version"
         elif _failures(old, before) != _failures(new, role):
             message = f"the versions assume different failures of {role.type}"
-        elif role.stops and role.type in given_up(old) | given_up(new):
-            message = f"others rely on a {role.type} that is down staying down, so none can restart"
+        elif is_given_up(last, role) != is_given_up(new, role):
+            message = f"only one version assumes that a {role.type} that is down stays down"
+        elif is_given_up(new, role) and pairing.stop:
+            message = f"a {role.type} that is down has to stay down, so it can't be restarted"
         else:
             continue
         yield incompatible(message, role.span, None, before.span)
@@ -70,9 +77,7 @@ def _defaults(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible
 
 def _has_field(protocol: checked.Protocol, owner: str, name: str) -> bool:
     p = protocol
-    fields = {
-        one.name: [f.name for f in one.fields] for one in (*p.messages, *p.requests, *p.outputs)
-    }
+    fields = {one.name: [f.name for f in one.fields] for one in events_of(p)}
     fields |= {record.name: list(dict(record.fields)) for record in p.records}
     fields |= {f"{u}.{case}": list(dict(case.fields)) for u in p.unions for case in u.cases}
     return name in fields.get(owner, ())
@@ -80,27 +85,21 @@ def _has_field(protocol: checked.Protocol, owner: str, name: str) -> bool:
 
 def _assumptions(pairing: Pairing) -> Iterator[Incompatible]:
     """An `assume` excludes steps, so it must not depend on what the other version does not keep."""
-    for protocol in pairing.last, pairing.new:
+    for old, protocol in (True, pairing.last), (False, pairing.new):
         assumed = (
             part for part in checked.walk(protocol.roles) if isinstance(part, checked.Assume)
         )
-        for part in checked.walk(tuple(assumed)):
-            if not isinstance(part, checked.Read | checked.InState) or isinstance(
-                part.node, checked.SelfNode
-            ):
-                continue
-            read = isinstance(part, checked.Read)
-            place = (
-                (owner_of(part.variable), part.variable.name)
-                if isinstance(part, checked.Read)
-                else (str(part.node.type), "state")
-            )
+        for place, span in _foreign_reads(tuple(assumed)):
             pair = pairing.pairs.get(place)
-            own = pair and (pair.new if protocol is pairing.new else pair.old)
-            if pair is None or own is None or pair.shared or own.kind == "const":
-                continue
-            if protocol is pairing.last or (read and own.kind == "ghost"):
-                message = (
-                    f"an `assume` reads `{place[1]}`, which the other version does not keep up"
-                )
-                yield incompatible(message, part.span)
+            own = None if pair is None or pair.shared else pair.old if old else pair.new
+            if own is not None and own.kind != "const" and (old or own.kind == "ghost"):
+                message = f"an `assume` reads `{place[1]}`, which only one version maintains"
+                yield incompatible(message, span)
+
+
+def _foreign_reads(root: object) -> Iterator[tuple[Place, Span]]:
+    for part in checked.walk(root):
+        if isinstance(part, checked.Read) and not isinstance(part.node, checked.SelfNode):
+            yield (owner_of(part.variable), part.variable.name), part.span
+        elif isinstance(part, checked.InState) and not isinstance(part.node, checked.SelfNode):
+            yield (str(part.node.type), "state"), part.span

@@ -23,8 +23,16 @@ from accordant.upgrade.result import incompatible
 def named_types(protocol: checked.Protocol) -> Iterator[Type]:
     """Yield the types that a protocol declares, except for roles."""
     p = protocol
-    yield from (*p.enums, *p.opaques, *p.ordereds, *p.records, *p.unions)
+    for declared in p.enums, p.opaques, p.ordereds, p.records, p.unions:
+        yield from declared
     yield from (quorum.type for quorum in p.quorums)
+
+
+def events_of(
+    protocol: checked.Protocol,
+) -> list[checked.Message | checked.Request | checked.Output]:
+    """Return the messages, requests and outputs of a protocol."""
+    return [*protocol.messages, *protocol.requests, *protocol.outputs]
 
 
 def field_default(
@@ -223,10 +231,12 @@ class Extension:
 def top_level_names(protocol: checked.Protocol) -> set[str]:
     """Return the names that a protocol declares at the top level."""
     p = protocol
-    signatures = (*p.messages, *p.requests, *p.outputs, *p.questions)
     return {
         *map(str, named_types(p)),
-        *(one.name for one in (*signatures, *p.ghosts, *p.constants, *p.parameters)),
+        *(one.name for one in events_of(p)),
+        *(variable.name for variable in (*p.ghosts, *p.constants)),
+        *(question.name for question in p.questions),
+        *(parameter.name for parameter in p.parameters),
         *(role.type.name for role in (*p.roles, *p.objects)),
         *(definition.name for definition in p.definitions),
     }

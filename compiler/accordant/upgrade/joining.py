@@ -1,8 +1,9 @@
-"""One step of a composition: an old protocol, which may be composed itself, joined with a new one."""
+"""One step of a composition: an old protocol, perhaps composed itself, joined with a new one."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from dataclasses import replace as changed
 from itertools import count
@@ -13,10 +14,11 @@ from msgspec.structs import replace
 from accordant.check import checked, types
 from accordant.check.checked import Expression
 from accordant.check.finiteness import uses_integers
-from accordant.diagnostics import Diagnostic
+from accordant.diagnostics import Diagnostic, SpecError
 from accordant.emit.effects import durability
 from accordant.upgrade import handlers, lemmas, terms, texts
-from accordant.upgrade.conflicts import conflicts
+from accordant.upgrade.conflicts import conflicts, is_given_up
+from accordant.upgrade.extension import events_of, named_types
 from accordant.upgrade.pairing import Pairing, state_variable, variables_of
 from accordant.upgrade.programs import Programs
 from accordant.upgrade.result import Incompatible, Key, Kind, Lemma, Mode, Step
@@ -58,13 +60,10 @@ class Joined:
 def own_names(protocol: checked.Protocol) -> dict[Key, str]:
     """Return the declarations of a protocol, each with its own name."""
     p = protocol
-    signatures = (*p.messages, *p.requests, *p.outputs, *p.questions)
     keys: list[Key] = [("variable", *place) for place in variables_of(p)]
-    keys += [
-        ("type", "", t.name) for t in (*p.enums, *p.opaques, *p.ordereds, *p.records, *p.unions)
-    ]
-    keys += [("type", "", quorum.type.name) for quorum in p.quorums]
-    keys += [(_KINDS[type(one)], "", one.name) for one in signatures]
+    keys += [("type", "", str(type_)) for type_ in named_types(p)]
+    keys += [(_KINDS[type(event)], "", event.name) for event in events_of(p)]
+    keys += [("question", "", question.name) for question in p.questions]
     for role in p.roles:
         keys += [("timer", role.type.name, timer.name) for timer in role.timers]
         keys += [("handler", role.type.name, handler.name) for handler in role.handlers]
@@ -183,8 +182,9 @@ class Joining:
     def skeleton(self, own: dict[str, list[checked.Handler]]) -> checked.Protocol:
         """Return the composition's types, constants and roles, with the given handlers."""
         pairing, old, new = self.pairing, self._old.protocol, self._new.protocol
-        named = [*new.enums, *new.opaques, *new.ordereds, *new.records, *new.unions]
-        named = list(dict.fromkeys((*named, *pairing.extension.images.values(), *pairing.enums)))  # type: ignore[arg-type]
+        named = dict.fromkeys(
+            [*named_types(new), *pairing.extension.images.values(), *pairing.enums]
+        )
         quorums = {
             quorum.type: quorum for quorum in (*pairing.from_old.of(old.quorums), *new.quorums)
         }
@@ -235,7 +235,7 @@ class Joining:
         )
 
     def joined(self) -> Joined:
-        """Return the composition. Raises `Incompatible`, or `SpecError` for an upgrade invariant."""
+        """Return the composition. Raises `Incompatible`, or another `SpecError`."""
         pairing, step, old, new = self.pairing, self.step, self._old.protocol, self._new.protocol
         for conflict in (*conflicts(self._old.last.protocol, pairing), *pairing.conflicts):
             raise conflict
@@ -267,17 +267,7 @@ class Joining:
             for claim in new.properties
             if claim.kind in ("safety", "invariant")
         ]
-        written = (
-            texts.invariants(
-                self._new.tree.upgrade_invariants,
-                self._new.tree,
-                protocol,
-                step.flag,
-                self._numbers,
-            )
-            if not pairing.stop
-            else ()
-        )
+        written = tuple(self._upgrade_invariants(protocol))
         safety = tuple(claim for claim in claims if claim.kind == "safety")
         protocol = replace(protocol, properties=_distinct(safety, written, "", all_=True))
         protocol = replace(
@@ -357,11 +347,17 @@ class Joining:
     ) -> Iterator[checked.Request]:
         """Add the handlers that change versions, and yield their requests."""
         step, programs = self.step, self.programs
+        restarting = [role for role in self.both if not is_given_up(self.pairing.new, role)]
+        self.pairing.notes += (
+            f"a {role.type} can't be restarted: it runs the version in which it first started"
+            for role in self.both
+            if role not in restarting
+        )
         for name, forward in (step.upgrade, True), (step.rollback, False):
             if name is None:
                 continue
-            yield (request := self.request(name, self.both))
-            for role in self.both:
+            yield (request := self.request(name, restarting))
+            for role in restarting:
                 text, word = role.type.name, "upgrade" if forward else "rollback"
                 body = programs.upgrade(text) if forward else programs.rollback(text)
                 found = self.handler(request, role, word, body)
@@ -390,6 +386,16 @@ class Joining:
             own[role.type.name].append(replace(found, body=(*found.body, switch), when="always"))
 
     # --- lemmas and names ---
+
+    def _upgrade_invariants(self, protocol: checked.Protocol) -> Iterator[checked.Property]:
+        """Yield the spec's lemmas. A stop keeps other things apart, so some may not apply to it."""
+        new, flag = self._new.tree, self.step.flag
+        if not self.pairing.stop:
+            yield from texts.invariants(new.upgrade_invariants, new, protocol, flag, self._numbers)
+            return
+        for declared in new.upgrade_invariants:
+            with suppress(SpecError):
+                yield from texts.invariants((declared,), new, protocol, flag, self._numbers)
 
     def _old_lemmas(self, stopped: Expression | None) -> Iterator[Lemma]:
         own = (
@@ -449,7 +455,7 @@ class Joining:
                     isinstance(part, checked.Output)
                     and (checked.Output, "", part.name) not in known
                 ):
-                    yield f"`{claim.name}` depends on the output `{part.name}`, which old nodes never make"
+                    yield f"`{claim.name}` depends on `{part.name}`, which old nodes never output"
                 elif isinstance(part, checked.Variable) and part.kind == "ghost":
                     pair = self.pairing.pairs.get((owner_of(part), part.name))
                     if pair is not None and pair.old is None:

@@ -8,10 +8,11 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types
+from accordant.check import checked, types, walk
 from accordant.check.checked import Expression
 from accordant.diagnostics import Span
 from accordant.upgrade import terms
+from accordant.upgrade.extension import events_of
 from accordant.upgrade.pairing import Pairing, state_variable, variables_of
 from accordant.upgrade.result import Incompatible, Lemma
 
@@ -78,15 +79,13 @@ class Structure:
         """Return the condition that all that a node has done, it did in the old version."""
         return terms.negated(self._stopped or self._upgraded(node))
 
-    def _each_entry(
-        self,
-        node: Expression,
-        variable: checked.Variable,
-        claim: Callable[[Expression], Expression],
-    ) -> Expression:
+    def _entry(
+        self, node: Expression, variable: checked.Variable
+    ) -> tuple[list[checked.Binding], Expression]:
+        """Return a node's variable; of a map, the entry at keys that are still to be bound."""
         keys = [self._local("key", type_, node.span) for type_ in terms.entries(variable.type)[0]]
-        entry = terms.looked_up(checked.Read(node, variable, node.span), keys)
-        return terms.for_all((key.binding for key in keys), claim(entry))
+        read = checked.Read(node, variable, node.span)
+        return [key.binding for key in keys], terms.looked_up(read, keys)
 
     def _unstarted(self) -> Iterator[tuple[str, Expression]]:
         """A node that has not started has its initial state. Before a stop, no new node has."""
@@ -97,15 +96,9 @@ class Structure:
             parts: list[Expression] = []
             for variable in role.variables:
                 if variable.kind != "const":
-                    first = terms.mapped(
-                        terms.initial_of(variable),
-                        lambda part, node=node: (
-                            node if isinstance(part, checked.SelfNode) else part
-                        ),  # type: ignore[misc]
-                    )
-                    parts.append(
-                        self._each_entry(node, variable, lambda e, v=first: terms.equals(e, v))
-                    )  # type: ignore[misc]
+                    keys, value = self._entry(node, variable)
+                    first = walk.substituted(terms.initial_of(variable), {}, node)
+                    parts.append(terms.for_all(keys, terms.equals(value, first)))
             if state_variable(role) and role.initial_state:
                 parts.append(checked.InState(node, role.initial_state, span))
             if fresh is not None:
@@ -132,9 +125,8 @@ class Structure:
                 body = terms.any_of(states, node.span)
             elif name != "state" and pairing.extension.changes(entry):
                 try:
-                    body = self._each_entry(
-                        node, pair.old, lambda e, t=entry: pairing.extension.is_old(e, t)
-                    )  # type: ignore[misc]
+                    keys, value = self._entry(node, pair.old)
+                    body = terms.for_all(keys, pairing.extension.is_old(value, entry))
                 except Incompatible:
                     continue
             else:
@@ -151,16 +143,12 @@ class Structure:
             if isinstance(part, checked.Sent)
         }
         known = {one.name for one in old.signatures.values() if not isinstance(one, checked.Timer)}
-        for event in (
-            *p.messages,
-            *(one for one in (*p.requests, *p.outputs) if one.name in spoken),
-        ):
-            is_message, span = isinstance(event, checked.Message), event.span
-            roles = (
-                [c.sender for c in event.channels]
-                if isinstance(event, checked.Message)
-                else event.roles
-            )
+        for event in events_of(p):
+            if isinstance(event, checked.Message):
+                roles, linked = [way.sender for way in event.channels], event.order != "any"
+            else:
+                roles, linked = list(event.roles) if event.name in spoken else [], False
+            span = event.span
             for role in dict.fromkeys(roles):
                 node = self._local("n", role, span)
                 added = {
@@ -172,7 +160,7 @@ class Structure:
                     event, tuple(added.get(f.name) for f in event.fields), node, None, span
                 )
                 happened: list[Expression] = [sent]
-                if is_message and getattr(event, "order", "any") != "any":
+                if linked:
                     happened.append(checked.Pending(sent, span))
                 defaults = (terms.equals(v, old.absent[event.name, n]) for n, v in added.items())
                 then = (

@@ -134,8 +134,12 @@ class Pairing:
 
     def _merged(self, before: _Event, old: _Event, new: _Event) -> _Event | None:
         """Return the signature that has the fields of both; None if they stay apart."""
-        if isinstance(old, checked.Message) and self.stop and _is_lossy(old):
-            if before.fields != new.fields or old.order != new.order or not _same_ways(old, new):
+        if self.stop and _is_lossy(old):
+            if (
+                before.fields != new.fields
+                or _order(old) != _order(new)
+                or not _same_ways(old, new)
+            ):
                 self.notes.append(
                     f"`{old.name}` has changed: copies in flight are lost in the stop"
                 )
@@ -169,7 +173,7 @@ class Pairing:
             self.defaults.append(checked.Default(new.name, one.name, default))
             fields.append(one)
         merged = replace(new, fields=tuple(fields))
-        if not isinstance(old, checked.Message):
+        if not isinstance(new, checked.Message):
             return replace(merged, roles=tuple(dict.fromkeys((*new.roles, *old.roles))))
         self.keeps_channels &= _same_ways(old, new)
         ways: dict[tuple[types.RoleType, types.RoleType], bool] = {}
@@ -179,8 +183,8 @@ class Pairing:
         return replace(merged, channels=tuple(checked.Channel(*e, b) for e, b in ways.items()))
 
     def _conflict(self, old: _Event, new: _Event) -> Incompatible | None:
-        if isinstance(old, checked.Message) and old.order != new.order:
-            message = f"the links of `{new.name}` change from {old.order!r} to {new.order!r}"
+        if _order(old) != _order(new):
+            message = f"the links of `{new.name}` change from {_order(old)} to {_order(new)}"
             return incompatible(message, new.span, "give the new message another name", old.span)
         ours = {one.name: one for one in old.fields}
         for one in new.fields:
@@ -323,12 +327,19 @@ def _untimed(timer: checked.Timer) -> checked.Timer:
     return replace(timer, delay=(0, timer.delay[1]))
 
 
-def _is_lossy(message: checked.Message) -> bool:
-    return message.order == "any" and not message.reliable
+def _order(event: object) -> str:
+    order = event.order if isinstance(event, checked.Message) else "any"
+    return "the default" if order == "any" else f"`{order}`"
 
 
-def _same_ways(old: checked.Message, new: checked.Message) -> bool:
+def _is_lossy(event: object) -> bool:
+    return isinstance(event, checked.Message) and event.order == "any" and not event.reliable
+
+
+def _same_ways(old: object, new: object) -> bool:
     """Whether the new version's history of a message can hold all that the old one has sent."""
+    assert isinstance(old, checked.Message)
+    assert isinstance(new, checked.Message)
     return all(
         c in new.channels or replace(c, broadcast_only=False) in new.channels for c in old.channels
     )

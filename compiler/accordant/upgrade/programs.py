@@ -277,7 +277,7 @@ def _self(variable: checked.Variable) -> Expression:
 
 
 def _read_of(variable: checked.Variable) -> Expression:
-    return checked.Read(variable.role and _self(variable), variable, variable.span)
+    return checked.Read(None if variable.role is None else _self(variable), variable, variable.span)
 
 
 def _reset(variable: checked.Variable, translation: Translation) -> Statement:

@@ -35,7 +35,7 @@ def incompatible(
 class Version:
     """One version within a composition.
 
-    `names` has the composed name of each of its declarations. Global ghosts and shared constants are
+    `names` has the composed name of each declaration. Global ghosts and shared constants are
     variables without a role. A role's state is the variable `state`: if that has another name in
     the composition, it is a variable of an enum with the same members. Fields, members, cases and
     states keep their names. A message field that only an older version has is an option in the
@@ -97,7 +97,8 @@ class Move:
 
     `kept` are the variables that keep their values. `request` triggers the handler with the spec's
     own statements, if there are any. It `reads` variables of the source version and `writes` those
-    of the target, which start as they are kept, or else with their initial values; both map them to their names in the handler. `state` counts as a variable.
+    of the target, which start as they are kept, or else with their initial values. Both map the
+    variables to their names in the handler. `state` counts as a variable.
     """
 
     kept: tuple[str, ...]

@@ -54,7 +54,8 @@ def _split(node: Expression) -> tuple[Expression, list[Expression]]:
     """Return what is indexed, and the keys."""
     keys: list[Expression] = []
     while isinstance(node, checked.Lookup):
-        node, keys = node.map, [node.key, *keys]
+        keys.insert(0, node.key)
+        node = node.map
     return node, keys
 
 
