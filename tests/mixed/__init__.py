@@ -1,0 +1,1 @@
+"""Tests of clusters that run several versions, or change their members."""

@@ -1,4 +1,4 @@
-"""A driven simulation in which the cluster is upgraded, with the calls of a cluster of processes."""
+"""A driven simulation that can be upgraded, with the same calls as a cluster of processes."""
 
 from __future__ import annotations
 

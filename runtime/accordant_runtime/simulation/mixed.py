@@ -225,7 +225,7 @@ class MixedNode:
         self, id: NodeId, cluster: Any, durable: Iterable[Write] = (), **constants: object
     ) -> None:
         self.id = id
-        self._cluster = cluster
+        self.cluster = cluster
         self._constants = constants
         self._plain = self._mixture.plain.ROLES[self.ROLE](id, cluster, (), **constants)
         flags = (self.VARIABLES[change.flag] for change in self._mixture.changes)
@@ -237,7 +237,7 @@ class MixedNode:
     def _boot(self, index: int, rows: Iterable[Write]) -> None:
         self._index = index
         version = self._version = self._mixture.versions[index]
-        cluster = version.cluster(self._cluster)
+        cluster = version.cluster(self.cluster)
         constants = version.constants(self.ROLE, self._constants)
         self._inner = Node(version.module, cluster, self.id, self.ROLE, constants)
         keep(self._inner.store, rows)
@@ -291,10 +291,10 @@ class MixedNode:
             rows = (upgrade.migrate if forward else upgrade.revert)(
                 self.ROLE,
                 self.id,
-                new.cluster(self._cluster),
+                new.cluster(self.cluster),
                 new.constants(self.ROLE, self._constants),
                 before,
-                (old.cluster(self._cluster), old.constants(self.ROLE, self._constants)),
+                (old.cluster(self.cluster), old.constants(self.ROLE, self._constants)),
             )
         except MigrationError as error:
             if isinstance(error.__cause__, AssertionError | IndexError):
