@@ -183,3 +183,15 @@ def test_the_override_checks_the_stored_state(
         0,
         "s1 has nothing to roll back\ns2 rolled back\nw1 rolled back\n",
     )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("version", ["new", "stop"])
+def test_torture_upgrades_during_the_run(
+    ledger: Any, version: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    new = getattr(ledger, version).__file__
+    words = ["torture", ledger.old.__file__, "--upgrade", new, "--data", str(tmp_path)]
+    code = main([*words, "--seconds", "12", "--rate", "40", "--json"])
+    result = json.loads(capsys.readouterr().out)
+    assert (result["trace"], result["faults"]["upgrade"], code) == ("conforms", 1, 0)

@@ -288,6 +288,12 @@ def add_torture(
         metavar="SPEC",
         help="the spec (default: the path recorded in the module)",
     )
+    parser.add_argument(
+        "--upgrade",
+        type=library.module,
+        metavar="NEW",
+        help="upgrade to this module, built with --from, a quarter of the way through the run",
+    )
     parser.flag("--no-trace", "skip trace recording and trace validation")
     parser.add_argument(
         "--check-seconds",

@@ -17,7 +17,7 @@ from tempfile import mkdtemp
 from typing import TYPE_CHECKING, Any, assert_never
 
 from accordant_runtime.checking import CheckingError
-from accordant_runtime.checking.recorded import TraceError
+from accordant_runtime.checking.recorded import TraceError, trace_files
 from accordant_runtime.checking.trace import Conforms, Deviates, Unfinished
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout, sizes
@@ -29,6 +29,7 @@ from accordant_runtime.membership import ClusterError
 from accordant_runtime.shared import SHARED
 
 from accordant.api.members import constants_of
+from accordant.api.mixed import for_traces
 from accordant.api.modules import module_of
 from accordant.command.arguments import check_text
 from accordant.command.cluster import number_or_sizes
@@ -59,6 +60,11 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
     if find_spec("redis") is None:
         raise UsageError("torture needs the Redis client: pip install redis")
     module, compiled = _module_and_spec(options)
+    newer = None
+    if options.upgrade is not None:
+        _, newer = _module_and_spec(
+            argparse.Namespace(**vars(options) | {"module": options.upgrade, "spec": None})
+        )
     execution = None
     plan = _plan(module, options)
     directory = options.data or Path(mkdtemp(prefix="accordant-torture-"))
@@ -78,7 +84,13 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
             _print(result, plan, directory)
             sys.stdout.flush()  # the check of the steps may take long
         if compiled is not None:
-            execution = _check_trace(result, compiled, directory, options)
+            checked = module_of(compiled.protocol)
+            if newer is not None:
+                files, old = trace_files(directory / "traces"), [Path(compiled.source.path)]
+                checked, compiled = for_traces(
+                    files, newer, load(options.upgrade), old, properties=result.random
+                )
+            execution = _check_trace(result, checked, compiled, directory, options)
     except ClusterFailure as error:
         raise UsageError(str(error)) from None
     except (TraceError, CheckingError) as error:
@@ -165,6 +177,7 @@ def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
         load=LoadOptions(clients=options.clients, rate=options.rate),
         tls=options.tls,
         trace=not options.no_trace,
+        upgrade=options.upgrade,
     )
     return plan if options.app is None else replace(plan, application=options.app)
 
@@ -218,7 +231,7 @@ def _log(directory: Path) -> Any:
 
 
 def _check_trace(
-    result: Result, compiled: Compiled, directory: Path, options: argparse.Namespace
+    result: Result, module: Module, compiled: Compiled, directory: Path, options: argparse.Namespace
 ) -> Execution | None:
     """Hold the nodes' steps to the model, beside which the code runs that it was built to.
 
@@ -228,7 +241,7 @@ def _check_trace(
 
     from accordant.report.html.traces import Witness, recorded_execution
 
-    module, began = module_of(compiled.protocol), time.monotonic()
+    began = time.monotonic()
     with progress("steps", enabled=not options.json) as advance:
 
         def goes_on(steps: int, total: int) -> bool:

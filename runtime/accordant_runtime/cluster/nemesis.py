@@ -9,8 +9,9 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import Counter
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path
 from random import Random
 from shutil import rmtree
 from typing import Final
@@ -19,6 +20,7 @@ from accordant_runtime.cluster.clients import Load
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
+from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.contract import Module, NodeId, clock_drift, pausing, stopping
 from accordant_runtime.roster import open_roles, reconfigurable
 
@@ -68,7 +70,7 @@ class Nemesis:
         seconds: float = 0.0,
     ) -> None:
         self.counts: Counter[str] = Counter()
-        self.stuck: str | None = None  # a change of members that did not complete
+        self.stuck: str | None = None  # a change of members or an upgrade that did not complete
         self._cluster = cluster
         self._seed = seed
         self._interval = interval
@@ -94,6 +96,36 @@ class Nemesis:
         """Let the hands undo what they are doing, and end."""
         self._ending.set()
 
+    async def upgrade(self, module: Path, options: UpgradeOptions) -> None:
+        """Upgrade the cluster amid the faults; a rolling upgrade takes the run's second quarter."""
+
+        async def wait(seconds: float) -> None:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._ending.wait(), seconds)
+
+        @asynccontextmanager
+        async def turn(nodes: Sequence[NodeId]) -> AsyncIterator[None]:
+            for node in nodes:
+                while node in self._held:
+                    await asyncio.sleep(0.02)
+                self._held.add(node)
+            try:
+                yield
+            finally:
+                self._held.difference_update(nodes)
+            if self._cluster.versions.behind:
+                await wait(self._seconds / 4 / len(self._cluster.members))
+
+        await wait(self._seconds / 4)
+        while self._changing:
+            await asyncio.sleep(0.02)
+        try:
+            await self._cluster.upgrade(module, options, turn)
+            self.counts["upgrade"] += 1
+        except (ClusterFailure, NodeDown) as error:
+            self.stuck = f"the upgrade failed: {error}"
+            self._ending.set()
+
     async def _work(self, random: Random) -> None:
         while not self._ending.is_set():
             await self._wait(random, self._interval)
@@ -116,7 +148,8 @@ class Nemesis:
     def _take(self, random: Random, fault: str) -> list[NodeId] | None:
         """Return the nodes that a fault is for, now held; None if others have hold of them."""
         members = self._cluster.members
-        if fault == "members" and (self._changing or self._cluster.reconfiguring.locked()):
+        busy = self._changing or self._cluster.reconfiguring.locked()
+        if fault == "members" and (busy or fault not in possible_faults(self._cluster.module)):
             return None
         if fault in ("partition", "clog", "one-way"):
             return None if len(members) < 2 or (fault == "partition" and self._parted) else []

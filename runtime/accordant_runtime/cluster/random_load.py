@@ -10,6 +10,7 @@ from typing import Final
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.contract import Message, NodeId
+from accordant_runtime.host.application import RequestError
 from accordant_runtime.simulation.workload import RandomApplication, RandomWorkload
 
 _ANSWER_SECONDS: Final = 0.25
@@ -26,25 +27,34 @@ class RandomLoad:
     def __init__(
         self, cluster: Cluster, seed: int, rate: float, clients: int, *, answers: bool
     ) -> None:
-        members = cluster.config.cluster(cluster.module)
         self._cluster = cluster
         self._random = Random(f"{seed}:load")
-        self._workload = RandomWorkload(cluster.module, members, interval=1)
-        self._application = RandomApplication(cluster.module, members) if answers else None
+        self._answers = answers
+        self._follow()
         self._rate = rate
         self._clients = clients
         self._open = dict.fromkeys(cluster.members, 0)
         self._ending = asyncio.Event()
         self.requests = self.unanswered = 0
 
+    def _follow(self) -> None:
+        """Draw for the cluster's present module, which an upgrade replaces."""
+        self._module = module = self._cluster.module
+        members = self._cluster.config.cluster(module)
+        self._workload = RandomWorkload(module, members, interval=1)
+        self._application = RandomApplication(module, members)
+
     async def run(self) -> None:
         """Make requests until `stop`, and wait for their results."""
         async with asyncio.TaskGroup() as group:
-            if self._application is not None:
-                group.create_task(self._change_answers(self._application))
+            if self._answers:
+                group.create_task(self._change_answers())
             while (arrival := self._workload.next(self._random)) is not None:
                 if await self._ends_within(arrival.delay / 1000 / self._rate):
                     return
+                if self._module is not self._cluster.module:
+                    self._follow()
+                    continue
                 node = arrival.node
                 if self._cluster.process(node).state == "up" and self._open[node] < self._clients:
                     self._open[node] += 1
@@ -64,15 +74,19 @@ class RandomLoad:
         self.requests += 1
         try:
             await self._cluster.request(node, request)
+        except RequestError:  # the node's version lacks it
+            self.requests -= 1
         except (NodeDown, TimeoutError, ValueError):  # the last: it stopped before the step
             self.unanswered += 1
         finally:
             self._open[node] -= 1
 
-    async def _change_answers(self, application: RandomApplication) -> None:
+    async def _change_answers(self) -> None:
         cluster, random = self._cluster, self._random
         while cluster.module.QUESTIONS and not await self._ends_within(_ANSWER_SECONDS):
             node = random.choice(cluster.members)
             for name in cluster.module.QUESTIONS:
-                with suppress(NodeDown, TimeoutError):
-                    await cluster.answer(node, name, application.answer(node, name, None, random))
+                if self._module is cluster.module and not cluster.reconfiguring.locked():
+                    with suppress(NodeDown, TimeoutError):
+                        answer = self._application.answer(node, name, None, random)
+                        await cluster.answer(node, name, answer)

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from random import Random
 from typing import Final, Literal, TypeAlias
@@ -33,6 +33,7 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.nemesis import FAULTS, Nemesis, possible_faults
 from accordant_runtime.cluster.plan import cluster_with
 from accordant_runtime.cluster.random_load import RandomLoad
+from accordant_runtime.cluster.upgrade_data import UpgradeOptions, way_back
 from accordant_runtime.constants import draw_constants
 from accordant_runtime.contract import Module
 from accordant_runtime.history.check import Bounds, Illegal, Linearizable, Verdict, check
@@ -44,8 +45,10 @@ from accordant_runtime.kv.service import LOG_VARIABLE
 from accordant_runtime.load import LoadError
 from accordant_runtime.load import load as load_module
 from accordant_runtime.membership import ClusterError, nodes
+from accordant_runtime.shared import shared_constants
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.simulation.workload import RandomApplication
+from accordant_runtime.types import by_spec_name
 
 APPLICATION: Final = "accordant_runtime.kv.service:application"
 Outcome: TypeAlias = Literal["right", "wrong", "unknown"]
@@ -62,7 +65,7 @@ class TortureOptions:
     others than the right ones are for tests. `bounds` is what deciding the history may cost.
     `log_bytes` is how far the log grows before it is shortened: so little that it happens all the
     time, and nodes that were away are sent states instead of entries. `constants` and `shared`
-    are as for `Cluster`.
+    are as for `Cluster`. `upgrade` is a module that the cluster is upgraded to during the run.
     """
 
     seconds: float = 60.0
@@ -80,6 +83,7 @@ class TortureOptions:
     bounds: Bounds = field(default_factory=Bounds)
     constants: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
     shared: Mapping[str, object] = field(default_factory=dict)
+    upgrade: Path | None = None
 
 
 @dataclass(slots=True)
@@ -254,6 +258,36 @@ def _draw(
     return draw_constants(module, cluster, given, random), answers
 
 
+def _upgrade_options(
+    cluster: Cluster, options: TortureOptions, path: Path
+) -> tuple[Module, UpgradeOptions]:
+    """Return the next module, and values for its new constants and questions.
+
+    The cluster exists only for the test, so an upgrade without a proof is overridden.
+    """
+    old = cluster.module
+    try:
+        new = load_module(path)
+        way_back(new, old)
+        plain = replace(options, constants={}, shared={})
+        constants, answers = _draw(new, plain)
+        values = cluster_with(new, options.nodes, {})
+    except (LoadError, ClusterError, ConfigError) as error:
+        raise ClusterFailure(str(error)) from None
+    for id, drawn in constants.items():
+        role = cluster.role(id)
+        known, named = old.ROLES[role].VARIABLES, by_spec_name(new.ROLES[role], drawn)
+        constants[id] = {name: value for name, value in named.items() if name not in known}
+    shared = {
+        name: getattr(values, constant.field)
+        for name, constant in shared_constants(new).items()
+        if name not in shared_constants(old) and not constant.optional
+    }
+    without_application = options.application == APPLICATION
+    answers = {n: a for n, a in answers.items() if without_application and n not in old.QUESTIONS}
+    return new, UpgradeOptions(constants, shared, answers=answers, unproved=True)
+
+
 async def _disturb(
     cluster: Cluster,
     load: Load | RandomLoad,
@@ -263,7 +297,13 @@ async def _disturb(
     advance: Callable[[float], None],
 ) -> None:
     """Run the load under faults, and undo these in the end."""
-    possible = set(possible_faults(cluster.module))
+    possible, upgrade = set(possible_faults(cluster.module)), None
+    if options.upgrade is not None:
+        new, given = _upgrade_options(cluster, options, options.upgrade)
+        possible, upgrade = (
+            (possible | {"members"}) & {*possible_faults(new)},
+            (options.upgrade, given),
+        )
     if result.random and options.application == APPLICATION:
         possible.remove("full disk")  # only an application looks at the free space
     if result.random:
@@ -287,9 +327,10 @@ async def _disturb(
         async with asyncio.TaskGroup() as group:
             group.create_task(load.run())
             harm = group.create_task(nemesis.run())
+            upgrading = [] if upgrade is None else [group.create_task(nemesis.upgrade(*upgrade))]
             result.seconds = await _pass(options.seconds, harm, ending, advance)
             nemesis.stop()
-            await harm
+            await asyncio.gather(harm, *upgrading)
             load.stop()
     except ExceptionGroup as errors:
         raise errors.exceptions[0] from None
