@@ -1,4 +1,4 @@
-"""Everyday edits of a small spec are proved, and deployed under load by the command line."""
+"""Everyday edits of a small spec are proved, and deployed by the command line."""
 
 from __future__ import annotations
 
@@ -75,6 +75,6 @@ def test_an_edit_is_deployed_and_rolled_back(edit: str, tmp_path: Path) -> None:
         place("after")
         assert run("cluster", "rollback", "generated/old.py").count("rolled back") == 3
         place("back")
-        assert all(order in run("cluster", "status", "--json") for order in ("before", "after"))
         run("cluster", "down")
         assert cluster.wait(60) == 0
+    run("check-trace", ".accordant/cluster/traces", "--spec", "new.accord", "--from", "old.accord")
