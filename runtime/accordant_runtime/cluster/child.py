@@ -46,7 +46,13 @@ from accordant_runtime.host.copies import CopyError
 from accordant_runtime.host.host import HostError, Options
 from accordant_runtime.host.lifecycle import ApplicationError, make
 from accordant_runtime.host.logs import node_logger
-from accordant_runtime.host.process import FAILED, STOPPED, application_factory, run_as_processes_do
+from accordant_runtime.host.process import (
+    FAILED,
+    STOPPED,
+    application_factory,
+    reload_on_hangup,
+    run_as_processes_do,
+)
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.payloads import unpack
 from accordant_runtime.storage.directory import StorageError
@@ -191,7 +197,7 @@ class Child:
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, stopping.set)
         host = self.host
-        loop.add_signal_handler(signal.SIGHUP, host.reload)
+        reload_on_hangup(host)
         async with host:
             self._line.send(Report(kind="ready"))
             failed, stopped, left = tasks = [

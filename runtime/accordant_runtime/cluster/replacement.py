@@ -12,18 +12,21 @@ from collections.abc import Collection, Iterable, Mapping
 from contextlib import ExitStack, closing
 from itertools import combinations
 from pathlib import Path
-from secrets import token_hex
 from typing import Any, Final
+
+from msgspec import structs
 
 from accordant_runtime.cluster.backup import fresh_data, put_in_place
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout, member
 from accordant_runtime.contract import Module, NodeId, Role, Write, clock_drift, links
 from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
+from accordant_runtime.host.directory import Directory, combine, read_directory, write_directory
 from accordant_runtime.host.identity import identity
+from accordant_runtime.host.members import Removed
 from accordant_runtime.kv.succession import inherited, is_raft, newest
 from accordant_runtime.roster import reconfigurable
-from accordant_runtime.storage.acquaintances import Acquaintances, write_notes
+from accordant_runtime.storage.acquaintances import Acquaintances, successor, write_notes
 from accordant_runtime.storage.copying import link_files, sync_files
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import DATABASE, SqliteStore, StoreFailure
@@ -44,8 +47,13 @@ def replace(layout: Layout, module: Module, nodes: Iterable[str]) -> NodeId:
     with ExitStack() as stack:
         try:
             config = read_config(layout.config)
-            config.cluster(module)
             lost = {member(config, node) for node in nodes}
+            known = _directory(layout, config, lost)
+            if known is not None and known.protocol == config.protocol:
+                config = combine(module, config, known)
+            config.cluster(module)
+            for id in lost - config.nodes.keys():
+                raise Removed(id)
             others = _others(layout, module, config, lost)
             disks = _disks(others)
             logs = {}
@@ -55,12 +63,15 @@ def replace(layout: Layout, module: Module, nodes: Iterable[str]) -> NodeId:
                 logs[id] = store.load()
             servers = {id: _code(module, config, id, log) for id, log in logs.items()}
             first = _source(module, servers)
-            names = disks | {id: token_hex(8) for id in lost}
+            notes = [Acquaintances(data) for data in others.values()]
+            names = disks | {id: successor(note.of(id) for note in notes) for id in lost}
             fresh = {id: fresh_data(layout, id) for id in lost}
             for id, path in fresh.items():
                 stack.callback(shutil.rmtree, path, ignore_errors=True)
                 log = inherited(module, id, servers, logs[first])
                 _begin(path, module, config, id, log, others[first])
+                if known is not None:
+                    write_directory(path, structs.replace(known, node=id))
                 write_notes(path, names[id], _without(names, id))
                 sync_files(path)
             for id, data in others.items():
@@ -73,6 +84,17 @@ def replace(layout: Layout, module: Module, nodes: Iterable[str]) -> NodeId:
     return first
 
 
+def _directory(layout: Layout, config: ClusterConfig, lost: Collection[NodeId]) -> Directory | None:
+    """Return what the remaining nodes together know of the members, which the file may not say."""
+    stored = [read_directory(layout.data(id)) for id in config.nodes if id not in lost]
+    found = [directory for directory in stored if directory is not None]
+    entries = sorted(
+        (pair for directory in found for pair in directory.entries.items()),
+        key=lambda pair: (pair[1].removed, pair[1].moved),
+    )
+    return structs.replace(found[0], entries=dict(entries)) if found else None
+
+
 def _others(
     layout: Layout, module: Module, config: ClusterConfig, lost: Collection[NodeId]
 ) -> dict[NodeId, Path]:
@@ -80,7 +102,8 @@ def _others(
     if not is_raft(module):
         raise ClusterFailure(
             f"only Raft nodes can be rebuilt from their peers, not those of {module.PROTOCOL}: "
-            f"{_BACKUP}, or start a new cluster"
+            f"{_BACKUP}, or start a new cluster. A node of an open role can be replaced by one "
+            "with a new name and no data: `accordant members replace`"
         )
     if clock_drift(module) is not None or any(link.durable for link in links(module).values()):
         raise ClusterFailure(

@@ -43,6 +43,7 @@ from accordant_runtime.host.disks import Disks
 from accordant_runtime.host.identity import identity, shared
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.roster import open_roles, reconfigurable, refusal
+from accordant_runtime.storage.acquaintances import generation
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.wire.directory import Entry, encode_directory
 from accordant_runtime.wire.frames import FrameError
@@ -173,7 +174,10 @@ class Members:
                 where = {"address": entry.address, "clients": entry.clients}
                 own = structs.replace(own, moved=entry.moved, **where)
             disk = self._disks.of(id, self._node.id)
-            twice = own.role != entry.role or (disk and entry.disk not in ("", disk))
+            rivals = disk and entry.disk not in ("", disk)
+            twice = own.role != entry.role or (
+                rivals and generation(disk) == generation(entry.disk)
+            )
             if own.role in self._open and not own.removed and (entry.removed or twice):
                 own = structs.replace(own, removed=True)
                 if not entry.removed:

@@ -97,7 +97,7 @@ def run_node(
             with _cancelled_by_signals():
                 application = None if factory is None else make(factory)
                 host = Host(module, id, config, data, application, options=options, logger=logger)
-                asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, host.reload)
+                reload_on_hangup(host)
                 async with host:
                     await host.wait()
         except ApplicationError as error:
@@ -112,6 +112,17 @@ def run_node(
         return FAILED if host is not None and host.failed else STOPPED
 
     return run_as_processes_do(main())
+
+
+def reload_on_hangup(host: Host) -> None:
+    """Have SIGHUP read the cluster file again. A handler of the loop would end with the loop."""
+    loop = asyncio.get_running_loop()
+
+    def reload(number: int, frame: FrameType | None) -> None:
+        if not loop.is_closed():
+            loop.call_soon_threadsafe(host.reload)
+
+    signal.signal(signal.SIGHUP, reload)
 
 
 @contextmanager

@@ -5,13 +5,13 @@ connect, and each notes it of the others, on its disk and before anything else i
 directory was lost and begun anew has another name then. Whoever has met it before does not talk to
 it: it has forgotten what it promised.
 
-The notes lie in a file of their own. It is written when a node is met for the first time, and never
-again.
+The notes lie in a file of their own. It is written when a disk is first heard of. A disk that an
+operator has rebuilt from the other nodes has a name of a later generation, which replaces the old.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from hashlib import sha256
 from pathlib import Path
 from secrets import token_hex
@@ -72,8 +72,9 @@ class Acquaintances:
         return self._others.get(node, "")
 
     def meet(self, node: NodeId, disk: str) -> None:
-        """Note the disk of a node, durably, unless one is known; `StorageError` if it cannot."""
-        if disk and node not in self._others:
+        """Note the disk of a node, durably, if it is the first or a successor; `StorageError`."""
+        known = self.of(node)
+        if disk and (not known or generation(disk) > generation(known)):
             self._others[node] = disk
             self._write()
 
@@ -82,6 +83,17 @@ class Acquaintances:
             write_notes(self._path.parent, self.own, self._others)
         except OSError as error:
             raise StorageError(unusable(self._path, error)) from None
+
+
+def generation(disk: str) -> int:
+    """Return how often a node's disk had been rebuilt when it got this name."""
+    number = disk.partition(".")[2]
+    return int(number) if number.isdecimal() else 0
+
+
+def successor(disks: Iterable[str]) -> str:
+    """Return the name for a rebuilt disk, of a node that is known by these."""
+    return f"{token_hex(8)}.{1 + max(map(generation, disks), default=0)}"
 
 
 def write_notes(directory: Path, own: str, others: Mapping[NodeId, str]) -> None:
