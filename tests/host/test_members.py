@@ -26,7 +26,7 @@ from tests.runtime.building import module_of
 SHOPS = """protocol Shops
 opaque Order
 request Place(order: Order)
-request Tell(shop: Shop, order: Order)
+request Push(shop: Shop, order: Order)
 message Ship(order: Order)
 message Confirm(order: Order) fifo
 role Shop:
@@ -35,7 +35,7 @@ role Shop:
     on Confirm(order): done += order
 role Warehouse single:
     on Ship(order): reply Confirm(order)
-    on request Tell(shop, order): send Confirm(order) to shop
+    on request Push(shop, order): send Confirm(order) to shop
 """
 ROLES = {"s": "Shop", "w": "Warehouse", "r": "Server"}
 
@@ -129,10 +129,10 @@ def test_a_shop_joins_is_served_and_leaves(tmp_path: Path, shops: Any) -> None:
         await until(lambda: "tea" in s2.code.done)
         await site.stop("s2")
         while not w1._links.level:  # a full outbox holds up requests
-            await w1.request(shops.Tell("s2", "more"))
+            await w1.request(shops.Push("s2", "more"))
         await site.admin("s1").remove("s2")
         for _ in range(50):
-            assert await asyncio.wait_for(w1.request(shops.Tell("s2", "lost")), 20)
+            assert await asyncio.wait_for(w1.request(shops.Push("s2", "lost")), 20)
         assert watching.seen == [("s1", "s2"), ("s1",)]
         await site.stop("s1", "w1")
         await site.found("s1 w1")
@@ -208,8 +208,8 @@ def test_a_wiped_disk_is_refused_by_a_node_that_never_met_it(tmp_path: Path) -> 
         with pytest.raises(StorageError, match="r1 has run before"):
             await site.start("r1", "r1 r4", join=True)
         r1 = await site.start("r1", "r1 r2 r3")
-        with pytest.raises(HostError, match="r4 knows this node with a different data directory"):
-            await asyncio.wait_for(r1.wait(), 20)
+        await until(lambda: "different data directory" in r4._peers.refusals.get("r1", ""))
+        assert "r4" not in r1.peers
 
     run(tmp_path, load("raft"), test)
 

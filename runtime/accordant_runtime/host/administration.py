@@ -90,7 +90,9 @@ class Administration:
         raft = leader.raft if leader else max(rafts, key=lambda r: r.term, default=None)
 
         def state(id: NodeId) -> str:
-            if self._entries[id].removed or raft is None:
+            # A removed name that the leader still counts has yet to be taken out of Raft.
+            counted = leader and raft and id in raft.voters | raft.learners
+            if raft is None or (self._entries[id].removed and not counted):
                 return "removed" if self._entries[id].removed else "member"
             if leader is not None and id == leader.directory.node:
                 return "leader"
