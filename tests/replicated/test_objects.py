@@ -182,10 +182,10 @@ def test_a_diverged_leader_stops_and_the_majority_continues(tmp_path: Path) -> N
         leader = await nodes.leader()
         await nodes[leader].add()
         nodes.runners[leader].service.machine.instance.kept.append("stray")
-        await nodes[leader].add()
+        await asyncio.gather(nodes[leader].add(0), return_exceptions=True)  # it may stop first
         assert "diverged from s" in (reason := await nodes.failure(leader))
         assert "in `kept`," in reason
-        assert [await one.add(0) for one in nodes.values()] == [2, 2]
+        assert [await one.add(0) for one in nodes.values()] == [1, 1]
         assert "in `kept`," in await nodes.refusal(Counter, leader)
 
     run(body, tmp_path)

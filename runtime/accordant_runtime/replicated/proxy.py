@@ -39,6 +39,7 @@ def start(
     data: str | Path,
     *,
     timeout: float = 10.0,
+    join: bool = False,
     repair_from: str | None = None,
     module: ModuleLike = "raft",
     options: Options = DEFAULT_OPTIONS,
@@ -64,7 +65,7 @@ def start(
     if repair_from is not None and repair_from not in config.nodes:
         raise ConfigError(f"repair_from: no node is called `{repair_from}`")
     service = ObjectService(classes, replace(tuning or Tuning(), patience=timeout), repair_from)
-    logger = node_logger(node, log_level)
+    logger, options = node_logger(node, log_level), replace(options, join=join or options.join)
     host = Host(code, node, config, Path(data), service, options=options, logger=logger)
     return Runner(host, service)
 
