@@ -414,24 +414,16 @@ class Joining:
             if stopped is not None:
                 claim = replace(claim, body=terms.implies(terms.negated(stopped), claim.body))
             yield Lemma(claim, "old", lemma.name, lemma.restricted)
-            body = lemmas.restricted(claim.body, lambda node: terms.negated(self._upgraded(node)))
-            if stopped is None and body != claim.body:
-                yield Lemma(
-                    replace(claim, name=f"{claim.name}_nodes", body=body), "old", lemma.name, True
-                )
+            if stopped is None:
+                for one in lemmas.restrictions(claim, lambda n: terms.negated(self._upgraded(n))):
+                    yield Lemma(one, "old", lemma.name, True)
 
     def _new_lemmas(self, claims: Sequence[checked.Property]) -> Iterator[Lemma]:
         for claim in claims:
             if claim.kind == "invariant" and not lemmas.is_step_property(claim):
                 yield Lemma(claim, "new", claim.name)
-                body = lemmas.restricted(claim.body, self._upgraded)
-                if not self.pairing.stop and body != claim.body:
-                    yield Lemma(
-                        replace(claim, name=f"{claim.name}_new_nodes", body=body),
-                        "new",
-                        claim.name,
-                        True,
-                    )
+                for one in () if self.pairing.stop else lemmas.restrictions(claim, self._upgraded):
+                    yield Lemma(one, "new", claim.name, True)
 
     def _followed(self, names: dict[Key, str]) -> dict[Key, str]:
         """Return the names that a version has in the old protocol as those in the composition."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import product
 from typing import Any
 
@@ -22,8 +22,23 @@ def is_step_property(claim: checked.Property) -> bool:
     return any(isinstance(p, checked.Observed) and p.old for p in checked.walk(claim.body))
 
 
-def restricted(body: Expression, runs: Callable[[Expression], Expression]) -> Expression:
-    """Return a formula in which `forall` covers only those nodes it reads that meet `runs`."""
+def restrictions(
+    claim: checked.Property, runs: Callable[[Expression], Expression]
+) -> Iterator[checked.Property]:
+    """Yield a property for just the nodes that meet `runs`: in all roles, and in one at a time."""
+    bound = (part.type for part in checked.walk(claim.body) if isinstance(part, checked.Binding))
+    roles = list(dict.fromkeys(type_ for type_ in bound if isinstance(type_, types.RoleType)))
+    seen = [claim.body]
+    for name, chosen in ("nodes", roles), *((role.name, [role]) for role in roles):
+        if (body := _restricted(claim.body, chosen, runs)) not in seen:
+            seen.append(body)
+            yield replace(claim, name=f"{claim.name}_for_{name}", body=body)
+
+
+def _restricted(
+    body: Expression, roles: Sequence[types.RoleType], runs: Callable[[Expression], Expression]
+) -> Expression:
+    """Return a formula in which `forall` covers, of the nodes that it reads, those that `runs`."""
 
     def rule(node: Any) -> Any:
         if not isinstance(node, checked.Quantified) or node.kind != "forall":
@@ -36,9 +51,7 @@ def restricted(body: Expression, runs: Callable[[Expression], Expression]) -> Ex
         for part in checked.walk(node.body):
             if isinstance(part, checked.CallDefinition):
                 read += part.arguments
-        nodes = (
-            checked.Local(b, node.span) for b in node.bindings if isinstance(b.type, types.RoleType)
-        )
+        nodes = (checked.Local(b, node.span) for b in node.bindings if b.type in roles)
         tests = (runs(one) for one in nodes if one in read)
         return replace(node, body=terms.implies(terms.all_of(tests, node.span), node.body))
 

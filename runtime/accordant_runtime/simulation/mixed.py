@@ -25,6 +25,7 @@ from accordant_runtime.contract import (
     Module,
     NodeId,
     Write,
+    clock_drift,
     if_idle,
     legacy_hash,
 )
@@ -322,8 +323,13 @@ def inner_node(code: Any) -> Node:
 
 def lower_step(code: Any, step: Handled) -> Handled | None:
     """Return a step, but for its answers, as a node's version gets it; None if it does not."""
-    if isinstance(step, Request):
-        return _with_event(step, code._version.lower)
+    version = code._version
+    if step.now is not None and clock_drift(version.module) is None:
+        step = replace(step, now=None)
+    if isinstance(step, Request):  # a client of this version can't set fields that it lacks
+        made = version.lower(step.request)
+        fits = made is not None and version.lift(made) in (step.request, None)
+        return _with_event(step, version.lower) if fits else None
     return _with_event(step, lambda event: code._mixture.received(event, code._index))
 
 
