@@ -85,6 +85,8 @@ def test_a_full_stop_with_a_new_constant_and_an_old_backup(ledger: Any, tmp_path
             await cluster.back_up(tmp_path / "backup")
             with pytest.raises(ClusterFailure, match="`founders` needs a value"):
                 await cluster.upgrade(new)
+            with pytest.raises(ClusterFailure, match="cannot change existing constants"):
+                await cluster.upgrade(new, UpgradeOptions(shared={"founders": [], "limit": 6}))
             cluster.happenings.clear()
             await cluster.upgrade(new, UpgradeOptions(shared={"founders": ["n2"]}))
             states = [h.text.split()[-1] for h in cluster.happenings]

@@ -29,6 +29,7 @@ from accordant_runtime.cluster.upgrade_data import (
     previews_of,
     refusing,
     require_restarts,
+    require_same_constants,
     roll_back_node,
     save_config,
     values_of,
@@ -64,6 +65,7 @@ class Versions:
         self.requests_allowed = asyncio.Event()
         self.requests_allowed.set()
         self._stopped: set[NodeId] = set()  # by an upgrade, which has yet to start them again
+        self._stale: set[NodeId] = set()  # not yet restarted with the cluster's module
         self._report: list[str] = []
 
     def current(self, request: Message) -> Message:
@@ -103,11 +105,15 @@ class Versions:
                 for id, old in running.items()
                 if old.SPEC_SHA256 != module.SPEC_SHA256
             }
+            # A module may differ in what its hash ignores, such as delays.
+            rebuilt = module is not cluster.module
+            due = [id for id in cluster.members if rebuilt or id in behind or id in self._stale]
+            for version in (module, *running.values()) if due else ():
+                require_restarts(version)
             for upgrade in behind.values():
                 require_proof(upgrade, override=options.unproved)
-                require_restarts(upgrade.old)
-                require_restarts(module)
             config = adapted(cluster.config, module, options)
+            require_same_constants(cluster.module, cluster.config, module, config)
             answers = encode_answers(_codec(module), options.answers)
             for id in () if self._has_application else behind:
                 given = answers | cluster.process(id).launch.answers
@@ -120,18 +126,19 @@ class Versions:
                 save_config(layout, list({u.sha256: u for u in behind.values()}.values()))
                 write_config(layout.config, config)
                 cluster.adopt(module, path, config)
-                self.behind = dict(behind)
+                self.behind, self._stale = dict(behind), set(due)
 
             async def convert(id: NodeId) -> None:
                 await asyncio.to_thread(migrate_node, layout, module, config, id, override)
                 self._switch(id, module, path, values_of(config, config), answers)
                 self.behind.pop(id, None)
+                self._stale.discard(id)
                 self._note(f"{id} upgraded")
 
             if proofs <= {"rolling"}:
-                if behind:
+                if due:
                     begin()
-                for id in behind:
+                for id in due:
                     async with (turn or nullcontext)([id]):
                         await self._roll(id, convert)
                 await self._start()
@@ -149,7 +156,7 @@ class Versions:
                     if len(behind) == len(running):
                         await self._start()
                     raise
-                for id in behind:
+                for id in due:
                     await convert(id)
                 await self._start()
         return self._report
@@ -160,8 +167,7 @@ class Versions:
         with refusing(layout):
             module, path, config = load(old), locate(old), cluster.config
             if module.SPEC_SHA256 == cluster.module.SPEC_SHA256 and not self.behind:
-                await self._start()
-                return ["all nodes run this version already"]
+                return await self.upgrade(old, UpgradeOptions(), None)
             upgrade = way_back(cluster.module, module)
             options = earlier_values(layout, module, config)
             earlier = adapted(config, module, options)
@@ -187,7 +193,7 @@ class Versions:
                 self._switch(id, module, path, options, {})
             write_config(layout.config, earlier)
             cluster.adopt(module, path, earlier)
-            self.behind = {}
+            self.behind, self._stale = {}, set()
             await self._start()
         return self._report
 

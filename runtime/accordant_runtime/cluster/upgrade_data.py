@@ -22,6 +22,7 @@ from accordant_runtime.host.config import (
     read_config,
     shared_data,
 )
+from accordant_runtime.host.identity import identity
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.host.upgrade import (
     TYPES_ONLY,
@@ -33,6 +34,7 @@ from accordant_runtime.host.upgrade import (
     require_rollback,
     roll_back,
 )
+from accordant_runtime.host.upgrade_history import earlier_config
 from accordant_runtime.load import LoadError
 from accordant_runtime.storage.directory import StorageError, unusable
 from accordant_runtime.storage.store import DATABASE
@@ -134,6 +136,11 @@ def values_of(source: ClusterConfig, config: ClusterConfig) -> UpgradeOptions:
 def way_back(new: Module, old: Module) -> Upgrade:
     """Return the upgrade from `old` to `new`; `ClusterFailure` if there is none."""
     upgrade = upgrade_from(new, old.SPEC_SHA256)
+    if upgrade is None and upgrade_from(old, new.SPEC_SHA256):
+        raise ClusterFailure(
+            "the versions are the wrong way round: `accordant cluster upgrade` goes to the newer "
+            "one, and `accordant cluster rollback` to the older"
+        )
     if upgrade is None:
         raise ClusterFailure(
             f"the module with the hash {new.SPEC_SHA256[:12]} was not built for an upgrade from "
@@ -149,6 +156,22 @@ def require_restarts(module: Module) -> None:
             f"the spec does not let a {role} restart, so its nodes cannot change their version. "
             "Start a new cluster"
         )
+
+
+def require_same_constants(
+    old: Module, before: ClusterConfig, new: Module, config: ClusterConfig
+) -> None:
+    """Raise `ClusterFailure` if a new config changes a value that the nodes' data records."""
+    upgrade = upgrade_from(new, old.SPEC_SHA256)
+    for id in config.nodes:
+        stored, seen = identity(old, before, id).cluster, config
+        if upgrade is not None:
+            seen = earlier_config(upgrade, config, id, stored)
+        if (found := identity(old, seen, id).cluster) != stored:
+            raise ClusterFailure(
+                f"an upgrade cannot change existing constants or parameters: {id} has {stored}, "
+                f"and would get {found}"
+            )
 
 
 def with_data(layout: Layout, config: ClusterConfig) -> list[NodeId]:
