@@ -214,11 +214,18 @@ _KNOWN: dict[Module, Mapping[str, Upgrade]] = {}
 """The classes of an old version are made once, so that its values compare equal."""
 
 
+def other_versions(module: Module) -> Mapping[str, Upgrade]:
+    """Return `upgrades` without one from the same hash, whose data and peers need no conversion."""
+    return {sha: found for sha, found in upgrades(module).items() if sha != module.SPEC_SHA256}
+
+
 def upgrade_from(module: Module, sha256: str) -> Upgrade | None:
-    """Return the upgrade from the version with this hash or legacy hash, if there is one."""
+    """Return the upgrade from another version with this hash or legacy hash, if there is one."""
     known = upgrades(module)
-    if sha256 in known or sha256 in (module.SPEC_SHA256, legacy_hash(module)):
-        return known.get(sha256)
+    if sha256 in (module.SPEC_SHA256, legacy_hash(module)):
+        return None
+    if sha256 in known:
+        return known[sha256]
     return next((found for found in known.values() if found.legacy_sha256 == sha256), None)
 
 

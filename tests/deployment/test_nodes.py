@@ -316,3 +316,14 @@ async def test_a_third_version_minds_the_first(nodes: Mixed, ledger: Any) -> Non
     await nodes.run_as(third, "n1")
     (line,) = nodes.logged("the proof of this upgrade does not cover the data's earlier versions")
     assert line["versions"] == [ledger.old.SPEC_SHA256]
+
+
+@mixed
+async def test_an_upgrade_from_the_same_hash_converts_nothing(nodes: Mixed, ledger: Any) -> None:
+    slower = build(ledger.directory, "slower", edited(LEDGER, ("60000", "70000")), "old")
+    await nodes.run_as(ledger.old, "n1", "n2")
+    await nodes.run_as(slower, "n1", "n2")
+    await nodes["n1"].request(slower.Put("n2", 1, ""))
+    await nodes.log_is("n2", 1)
+    assert not history(nodes["n1"]._store.notes)
+    assert not nodes.logged("refused")

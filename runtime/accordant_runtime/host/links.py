@@ -30,7 +30,7 @@ from accordant_runtime.host.incoming import Incoming, Intake
 from accordant_runtime.host.outgoing import OUTBOX, Loopback, Note, Outgoing, Packer
 from accordant_runtime.host.peer import MOST_AT_ONCE, Peer
 from accordant_runtime.host.upgrade_links import RunTranslator
-from accordant_runtime.versions import upgrades
+from accordant_runtime.versions import other_versions
 from accordant_runtime.wire.frames import FrameError, frame
 from accordant_runtime.wire.links import (
     ACK,
@@ -114,7 +114,7 @@ class Links:
         self._peers = peers = intake.peers
         self._add = intake.add
         self._encode = encode
-        self._translator = RunTranslator(module, notes, peers) if upgrades(module) else None
+        self._translator = RunTranslator(module, notes, peers) if other_versions(module) else None
         self._wake = wake
         self._limit = limit
         self._half = limit // 2

@@ -34,7 +34,7 @@ from accordant_runtime.storage.store import (
     OtherVersion,
     SqliteStore,
 )
-from accordant_runtime.versions import MigrationError, Upgrade, upgrade_from, upgrades
+from accordant_runtime.versions import MigrationError, Upgrade, other_versions, upgrade_from
 
 OVERRIDE: Final = "--unproved-upgrade"
 TYPES_ONLY: Final = "types only"
@@ -138,8 +138,10 @@ def roll_back(
     if to is None:
         with closing(SqliteStore(data, module, identity(module, config, id))) as store:
             ways = [e["from"] for e in history(store.notes) if e["to"] == module.SPEC_SHA256]
-        to = ["", *upgrades(module), *(way for way in ways if way in upgrades(module))][-1]
-    upgrade = upgrades(module).get(to)
+        to = ["", *other_versions(module), *(way for way in ways if way in other_versions(module))][
+            -1
+        ]
+    upgrade = other_versions(module).get(to)
     if upgrade is None:
         raise UpgradeRefused(
             "the module has no earlier version to go back to; only one built with `--from` has"

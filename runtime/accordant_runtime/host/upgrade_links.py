@@ -14,7 +14,7 @@ from typing import Any, Final
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.outgoing import OUTBOX, Packer, Run
 from accordant_runtime.host.peers import Peers
-from accordant_runtime.versions import MigrationError, Upgrade, upgrades
+from accordant_runtime.versions import MigrationError, Upgrade, other_versions
 from accordant_runtime.wire.frames import FrameError
 from accordant_runtime.wire.versions import VersionedCodec, frames, message_conversion, whole
 
@@ -63,7 +63,7 @@ def convert_outboxes(
             raise MigrationError(f"its outbox to {peer} has {error}") from None
         if version == target.SPEC_SHA256:
             continue
-        if forward and version not in upgrades(target):
+        if forward and version not in other_versions(target):
             raise MigrationError(
                 f"its outbox to {peer} still has messages of the version {version[:12]}. Run the "
                 f"previous module until {peer} has them, or build with `--from` for both versions"

@@ -22,7 +22,7 @@ from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.identity import assumed, shared
 from accordant_runtime.host.peer import Peer
 from accordant_runtime.host.upgrade_history import earlier_config, history, left
-from accordant_runtime.versions import upgrade_from, upgrades
+from accordant_runtime.versions import other_versions, upgrade_from
 from accordant_runtime.wire.frames import BYTES, FrameError
 from accordant_runtime.wire.messages import MessageCodec
 from accordant_runtime.wire.pieces import Large
@@ -66,7 +66,7 @@ class Dialects:
         self._module, self._codec = module, codec
         if unproved := [entry["to"] for entry in history(notes) if "override" in entry]:
             logger.warning("the data has been converted without a proof", to=unproved)
-        for version, upgrade in upgrades(module).items():
+        for version, upgrade in other_versions(module).items():
             if upgrade.proved != "rolling":
                 continue
             before, old = left(notes, version), upgrade.old
@@ -106,7 +106,7 @@ class Dialects:
         """Return a field for the log, if either side has refused the other for its version."""
         if self._module is None or "it runs another version" not in problem:
             return {}
-        for upgrade in upgrades(self._module).values():
+        for upgrade in other_versions(self._module).values():
             if upgrade.sha256 in problem or upgrade.legacy_sha256 in problem:
                 return {"advice": "the upgrade needs a full stop: stop and upgrade all other nodes"}
         return {"advice": "build the newer module with `accordant build NEW --from OLD`"}

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from accordant_runtime.contract import Module, NodeId, links, sends
-from accordant_runtime.versions import upgrades
+from accordant_runtime.versions import other_versions
 from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError
 
 
@@ -34,7 +34,7 @@ class Hearing:
         # A peer's outbox may still have what it sent in an earlier version.
         versions = [
             module,
-            *(upgrade.old for upgrade in upgrades(module).values() if links(module)),
+            *(upgrade.old for upgrade in other_versions(module).values() if links(module)),
         ]
         self.kinds = {
             peer: frozenset().union(*(self._kinds(sends(version, role)) for version in versions))

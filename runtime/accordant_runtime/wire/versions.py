@@ -18,7 +18,7 @@ from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Link, Message, Module, NodeId, links, sends
 from accordant_runtime.conversion import Conversion
 from accordant_runtime.large import fingerprint
-from accordant_runtime.versions import upgrades
+from accordant_runtime.versions import other_versions
 from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError, FrameReader, frame, head
 from accordant_runtime.wire.messages import Body, MessageCodec
 from accordant_runtime.wire.pieces import Large
@@ -58,7 +58,7 @@ def skipped(body: bytes) -> FrameError:
 def kinds(module: Module, wanted: Callable[[Link], bool]) -> frozenset[int]:
     """Return the kinds of the messages on the `wanted` links, in all versions that `module` has."""
     found: set[int] = set()
-    for number, version in enumerate([module, *(u.old for u in upgrades(module).values())]):
+    for number, version in enumerate([module, *(u.old for u in other_versions(module).values())]):
         table = links(version)
         classes = enumerate(version.MESSAGES.values(), number * VERSION + FIRST_MESSAGE)
         found |= {kind for kind, class_ in classes if class_ in table and wanted(table[class_])}
@@ -82,7 +82,7 @@ class VersionedCodec(MessageCodec):
         super().__init__(module, nodes, own=own, **limits)
         self._roles, self._own, self._limits = nodes, own, limits
         self._modules = {module.SPEC_SHA256: module}
-        self._modules |= {sha256: upgrade.old for sha256, upgrade in upgrades(module).items()}
+        self._modules |= {sha256: upgrade.old for sha256, upgrade in other_versions(module).items()}
         self._order = list(self._modules)
         self._codecs: dict[str, MessageCodec] = {}
         self._conversions: dict[tuple[str, str], Callable[[Message], Message | None]] = {}
@@ -162,6 +162,6 @@ def message_codec(
     module: Module, nodes: Mapping[NodeId, str], *, own: NodeId, **limits: int
 ) -> MessageCodec:
     """Return the codec of a node: a `VersionedCodec` if its module has earlier versions."""
-    if upgrades(module):
+    if other_versions(module):
         return VersionedCodec(module, nodes, own, **limits)
     return MessageCodec(module, nodes, own=own, **limits)
