@@ -165,7 +165,12 @@ EDITS: dict[str, tuple[str, ...]] = {
         *("tries: map Key to bool", "tries: map Key to bool = true"),
     ),
     "a timer changes its fields": (
-        *("again(key: Key)", "again(key: Key, level: Level)", "again(job.key)", "again(job.key, Low)"),
+        *(
+            "again(key: Key)",
+            "again(key: Key, level: Level)",
+            "again(job.key)",
+            "again(job.key, Low)",
+        ),
         *("arm again(key)", "arm again(key, High)", "timeout again(key)", "timeout again(key, _)"),
     ),
     "start is added and recover removed": (

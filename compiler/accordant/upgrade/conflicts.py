@@ -50,9 +50,11 @@ def _roles(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible]:
         elif _failures(old, before) != _failures(new, role):
             message = f"the versions assume different failures of {role.type}"
         elif is_given_up(last, role) != is_given_up(new, role):
-            message = f"only one version assumes that a {role.type} that is down stays down"
+            message = f"only one version assumes that the nodes of {role.type} stay down"
         elif is_given_up(new, role) and pairing.stop:
-            message = f"a {role.type} that is down has to stay down, so it can't be restarted"
+            message = (
+                f"the nodes of {role.type} can't be restarted: others assume that they stay down"
+            )
         else:
             continue
         yield incompatible(message, role.span, None, before.span)

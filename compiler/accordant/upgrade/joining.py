@@ -275,7 +275,11 @@ class Joining:
         )
         stopped = checked.Read(None, self._stopped(step), new.span) if step.stopped else None
         structure = lemmas.Structure(pairing, protocol, self._flags, stopped)
-        found = (*self._old_lemmas(stopped), *self._new_lemmas(claims), *structure.lemmas())
+        found = (
+            *self._old_lemmas(stopped),
+            *self._new_lemmas(claims),
+            *structure.lemmas(self._old.steps),
+        )
         return Joined(
             protocol,
             self._new,
@@ -349,7 +353,7 @@ class Joining:
         step, programs = self.step, self.programs
         restarting = [role for role in self.both if not is_given_up(self.pairing.new, role)]
         self.pairing.notes += (
-            f"a {role.type} can't be restarted: it runs the version in which it first started"
+            f"the nodes of {role.type} can't be restarted, so each keeps its first version"
             for role in self.both
             if role not in restarting
         )

@@ -14,7 +14,7 @@ from accordant.diagnostics import Span
 from accordant.upgrade import terms
 from accordant.upgrade.extension import events_of
 from accordant.upgrade.pairing import Pairing, state_variable, variables_of
-from accordant.upgrade.result import Incompatible, Lemma
+from accordant.upgrade.result import Incompatible, Lemma, Step
 
 
 def is_step_property(claim: checked.Property) -> bool:
@@ -75,9 +75,10 @@ class Structure:
             stopped,
         )
 
-    def lemmas(self) -> Iterator[Lemma]:
-        """Yield the invariants."""
-        for name, body in (*self._unstarted(), *self._old_values(), *self._histories()):
+    def lemmas(self, earlier: Sequence[Step]) -> Iterator[Lemma]:
+        """Yield the invariants; `earlier` are the steps of a chain before this one."""
+        own = (*self._unstarted(), *self._old_values(), *self._histories())
+        for name, body in (*own, *self._in_order(earlier)):
             if not terms.is_true(body):
                 claim = checked.Property("invariant", name, body, None, body.span)
                 yield Lemma(claim, "structure", name)
@@ -108,7 +109,7 @@ class Structure:
             fresh = checked.InPhase(node, "Fresh", span) if checked.StartEvent in events else None
             parts: list[Expression] = []
             for variable in role.variables:
-                if variable.kind != "const":
+                if variable.kind != "const" and variable is not self._flags[role.type.name]:
                     keys, value = self._entry(node, variable)
                     first = walk.substituted(terms.initial_of(variable), {}, node)
                     parts.append(terms.for_all(keys, terms.equals(value, first)))
@@ -123,6 +124,19 @@ class Structure:
                 waits = terms.all_of((terms.negated(self._stopped), self._upgraded(node)), span)
                 body = terms.implies(waits, fresh or terms.all_of(parts, span))
                 yield f"{role.type}_waits_for_the_stop", terms.for_all((node.binding,), body)
+
+    def _in_order(self, earlier: Sequence[Step]) -> Iterator[tuple[str, Expression]]:
+        """The stops of a chain happen in order, and so do the upgrades of each node."""
+        stops = {step.stopped for step in earlier}
+        for ghost in self._composed.ghosts:
+            if self._stopped is not None and ghost.name in stops:
+                before = checked.Read(None, ghost, ghost.span)
+                yield f"{ghost.name}_first", terms.implies(self._stopped, before)
+        for step, (name, flag) in product(earlier[-1:], self._flags.items()):
+            node = self._local("n", types.RoleType(name, flag.span), flag.span)
+            before = checked.Read(node, replace(flag, name=step.flag), flag.span)
+            body = terms.implies(self._upgraded(node), before)
+            yield f"{name}_{step.flag}_first", terms.for_all((node.binding,), body)
 
     def _old_values(self) -> Iterator[tuple[str, Expression]]:
         """The variables of an old node have values of the old types."""
