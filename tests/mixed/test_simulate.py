@@ -88,6 +88,17 @@ def test_a_forgotten_migration_shrinks_and_replays(tmp_path: Path) -> None:
     assert (again.violation.name, again.violation.step) == ("one_leader", 7)
 
 
+def test_a_counterexample_of_verify_replays(tmp_path: Path) -> None:
+    old, new = write(tmp_path, versions.ELECTION, versions.FORGETFUL)
+    saved = tmp_path / "executions"
+    assert not accordant.verify(new, previous=old, mode="rolling", save_executions=saved, jobs=1)
+    (schedule,) = saved.iterdir()
+    result = accordant.simulate(new, previous=old, replay=schedule)
+    assert result.violation is not None
+    assert (result.violation.kind, result.violation.name) == ("property", "one_leader")
+    assert "Upgrade" in result.html
+
+
 def test_the_mode_is_what_the_module_says_was_proved(tmp_path: Path) -> None:
     old, new = build(tmp_path, ORDERS, ORDERS_2, "stop")
     result = accordant.simulate(new, previous=old, seeds=2, steps=50, jobs=1)

@@ -9,7 +9,9 @@ from typing import Any
 
 import accordant
 import pytest
+from accordant.api.modules import module_of
 from accordant.errors import UsageError
+from accordant.frontend import compile_file
 from accordant_runtime import Monitor, Observer, load_module, make_cluster, simulate
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Effects, Module, NodeId, Role
@@ -19,7 +21,8 @@ from accordant_runtime.step import Crash, Deliver, Request, Restart, Step
 
 from tests.mixed import versions
 from tests.mixed.test_simulate import mixed_of
-from tests.mixed.versions import ORDERS, ORDERS_2, build, on_fifo, write
+from tests.mixed.versions import ORDERS, ORDERS_2, build, changed, on_fifo, write
+from tests.runtime.tracing import write_traces
 
 
 class Recorder(Observer):
@@ -168,6 +171,27 @@ def gossip(directory: Path, told: Mapping[str, list[str]], heard: str = "c") -> 
         trace.done(1)
         trace.close(1)
     return accordant.check_trace(directory, spec=directory / "old.accord", properties=1)
+
+
+def test_many_nodes_may_have_joined(tmp_path: Path) -> None:
+    spec = tmp_path / "gossip.accord"
+    counted = "    on Rumor(news) from p:\n        seen += p\n"
+    counted += "        if seen includes Majority of group: heard += news\n"
+    text = changed(
+        GOSSIP,
+        (
+            "role Peer:",
+            "quorum Majority of Peer: 2 * size > total\nconst group: set Peer\nrole Peer:",
+        ),
+        ("    on request", "    seen: set Peer\n    on request"),
+        ("    on Rumor(news): heard += news\n", counted),
+    )
+    spec.write_text(text)
+    module = module_of(compile_file(spec).protocol)
+    cluster = make_cluster(module, {"Peer": 24}, {"group": frozenset({"p1"})})
+    run = simulate(module, cluster, 1, steps=60, record=True)
+    write_traces(tmp_path, module, cluster, run.records)
+    assert accordant.check_trace(tmp_path, spec=spec).status == "conforms"
 
 
 def test_a_broadcast_reaches_the_members_that_its_sender_knows(tmp_path: Path) -> None:

@@ -17,7 +17,7 @@ import enum
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, replace
 from itertools import combinations, product
 from math import comb
 from typing import Any, TypeAlias, assert_never, cast
@@ -633,6 +633,8 @@ class Abstraction:
         for quorum in self._model.quorums:
             if quorum.met is not None:
                 continue
+            if quorum.base is not None and not self._model.properties:
+                continue  # handlers count the quorums of a set, so nothing lists them
             number = quorum_number(quorum, totals, values)
             if number > _QUORUMS:
                 raise CheckingError(
@@ -664,7 +666,7 @@ def headroom(model: Model, following: Symbol) -> int:
 
 def field_values(message: Any) -> list[Any]:
     """Return the fields of a message or record."""
-    return [getattr(message, field_.name) for field_ in fields(message)]
+    return [getattr(message, name) for name in message.__match_args__]
 
 
 def _parts(value: Any) -> Sequence[Any]:

@@ -215,6 +215,7 @@ class _Reader:
 
     def __init__(self, module: Module, members: Mapping[str, list[NodeId]]) -> None:
         self._module = module
+        self._members = members
         self._mixture = mixture = mixture_of(module)
         self._modules = [module] if mixture is None else [one.module for one in mixture.versions]
         self._changing = {
@@ -258,6 +259,7 @@ class _Reader:
         module = self._modules[version]
         if is_roster(listed := data.get("cluster")):
             self.members(listed)
+            self._check_fixed(module, listed)
             data = {**data, "cluster": listed | self._changing}
         described = {name: data.get(name) for name in ("cluster", "parameters", "shared")}
         if version not in self.clusters:
@@ -280,6 +282,18 @@ class _Reader:
         life = Life(0, _number(data, "incarnation"), _number(data, "commits"), _time(data))
         life.goes_on, life.version = data.get("goes_on") is True, version
         return life, node, role, values
+
+    def _check_fixed(self, module: Module, listed: Mapping[str, list[NodeId]]) -> None:
+        """Refuse members that changed in a later version, although this one counts on all."""
+        for role in module.ROLES.keys() - open_roles(module) if self._mixture else ():
+            if role in open_roles(self._modules[-1]) and (
+                others := set(self._members.get(role, ())).difference(listed.get(role, ()))
+            ):
+                raise TraceError(
+                    f"{min(others)} joined later, but this version has a fixed set of {role} "
+                    "nodes, so no model covers both; validate an upgrade from it and changes of "
+                    "members in separate runs"
+                )
 
     def _version_of(self, sha256: Json) -> int:
         if self._mixture is not None and (index := self._mixture.index(sha256)) is not None:

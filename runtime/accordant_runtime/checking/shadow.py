@@ -92,7 +92,7 @@ class Shadow:
         """
         node, step = self.node, recorded.step
         effects = call(node.code, step, dict(step.answers))
-        done = None if effects is None else [self._codec.encode_effect(e) for e in effects]
+        done = None if effects is None else self._encoded(effects)
         self.unsent = set()
         # Effects that are written alike are alike; the others still may be.
         if _packed(done) == recorded.written or done == (written := recorded.effects):
@@ -109,6 +109,20 @@ class Shadow:
             return self._as_recorded(effects, recorded)
         except (CodecError, ValueError, TypeError, LookupError) as error:
             raise ForeignEffects(str(error)) from None
+
+    def _encoded(self, effects: Effects) -> list[Json]:
+        """Return effects as JSON; the message of a broadcast is encoded once."""
+        found: list[Json] = []
+        sent = None
+        effect: Any
+        for effect in effects:
+            message = effect.message if type(effect) is self._module.Send else None
+            if message is not None and message is sent:
+                found.append({**found[-1], "to": effect.receiver})
+            else:
+                found.append(self._codec.encode_effect(effect))
+            sent = message
+        return found
 
     def _make(self, durable: Iterable[Any]) -> Role:
         code: Role = self._module.ROLES[self.node.role](

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from accordant.finite.sweeps import ghosts
 from accordant.model.system import Action, Model, Received
-from accordant.model.term import Symbol, conjunction, conjuncts, free_among, symbols_of
-from msgspec.structs import replace
+from accordant.model.term import Sort, Symbol, conjunction, conjuncts, free_among, symbols_of
+from msgspec import Struct
+from msgspec.structs import astuple, replace
 
 
 def steps_only(model: Model) -> Model:
@@ -59,6 +60,37 @@ def without_links(model: Model) -> Model:
             return model
         actions.append(plain)
     return replace(model, actions=tuple(actions), links=(), positions=None)
+
+
+def without_unused_quorums(model: Model) -> Model:
+    """Return the model without the sorts of quorums that only facts mention.
+
+    A run lists all quorums of nodes, which is impossible once many have joined. A protocol that
+    admits them uses only the quorums of a set, and those are counted.
+    """
+    used: set[Sort] = set()
+    seen: set[int] = set()
+    waiting: list[object] = [model.actions, model.initial, model.properties, model.roles]
+    waiting += [model.ghosts, model.linearizabilities]
+    while waiting:
+        if isinstance(part := waiting.pop(), Sort):
+            used.add(part)
+        elif isinstance(part, Struct | tuple) and id(part) not in seen:
+            seen.add(id(part))
+            waiting += part if isinstance(part, tuple) else astuple(part)
+    unused = {quorum.sort for quorum in model.quorums} - used
+    return replace(
+        model,
+        sorts=tuple(one for one in model.sorts if one.sort not in unused),
+        symbols=tuple(one for one in model.symbols if unused.isdisjoint(one.arguments)),
+        quorums=tuple(one for one in model.quorums if one.sort not in unused),
+        axioms=tuple(
+            one
+            for one in model.axioms
+            if all(unused.isdisjoint(symbol.arguments) for symbol in symbols_of(one.formula))
+        ),
+        facts=(),
+    )
 
 
 def without_timed_invariants(model: Model) -> Model:

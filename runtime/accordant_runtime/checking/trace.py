@@ -45,7 +45,11 @@ from accordant_runtime.checking.monitor import Monitor, Violation
 from accordant_runtime.checking.objects import UndecidedHistory
 from accordant_runtime.checking.recorded import Life, NodeTrace, RecordedStep, Recording
 from accordant_runtime.checking.shadow import ForeignEffects, MixedShadow, Shadow
-from accordant_runtime.checking.slice import steps_only, without_timed_invariants
+from accordant_runtime.checking.slice import (
+    steps_only,
+    without_timed_invariants,
+    without_unused_quorums,
+)
 from accordant_runtime.checking.versions import Deliveries
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import (
@@ -259,8 +263,9 @@ class _Checker:
         self._options = options
         self._codec = Codec(module)
         self._carry_out = carrier(module, self)
+        needed = without_timed_invariants(model) if options.properties != 0 else steps_only(model)
         self._monitor = Monitor(
-            without_timed_invariants(model) if options.properties != 0 else steps_only(model),
+            without_unused_quorums(needed),
             check="every" if options.properties == 1 else "end",
             invariants=options.invariants,
         )
