@@ -88,6 +88,7 @@ def test_a_forgotten_migration_shrinks_and_replays(tmp_path: Path) -> None:
     assert (again.violation.name, again.violation.step) == ("one_leader", 7)
 
 
+@pytest.mark.slow
 def test_a_counterexample_of_verify_replays(tmp_path: Path) -> None:
     old, new = write(tmp_path, versions.ELECTION, versions.FORGETFUL)
     saved = tmp_path / "executions"
@@ -96,7 +97,7 @@ def test_a_counterexample_of_verify_replays(tmp_path: Path) -> None:
     result = accordant.simulate(new, previous=old, replay=schedule)
     assert result.violation is not None
     assert (result.violation.kind, result.violation.name) == ("property", "one_leader")
-    assert "Upgrade" in result.html
+    assert "Upgrade" in result.html()
 
 
 def test_the_mode_is_what_the_module_says_was_proved(tmp_path: Path) -> None:
