@@ -179,8 +179,9 @@ async def test_an_outbox_survives_its_senders_upgrade(
 async def test_a_dropped_field_still_reaches_an_old_receiver(nodes: Mixed, ledger: Any) -> None:
     """With the versions exchanged, the newer one lacks a field, a message and a constant."""
     directory = nodes.directory
+    reset = "\n    on upgrade:\n        log := []\n        last := none\n"
     rich = build(directory, "rich", LEDGER_2)
-    lean = build(directory, "lean", LEDGER, "rich")
+    lean = build(directory, "lean", LEDGER + reset, "rich")
     await nodes.run_as(rich, "n1")
     for request in (rich.Heavy("n2", 1, ""), rich.Mark("n2"), rich.Put("n2", 2, "")):
         await nodes["n1"].request(request)
@@ -327,3 +328,28 @@ async def test_an_upgrade_from_the_same_hash_converts_nothing(nodes: Mixed, ledg
     await nodes.log_is("n2", 1)
     assert not history(nodes["n1"]._store.notes)
     assert not nodes.logged("refused")
+
+
+@mixed
+async def test_the_specs_migration_runs_in_both_directions(nodes: Mixed, ledger: Any) -> None:
+    handlers = """
+    on upgrade:
+        assert old(obsolete) < 2
+        tens := 10 * old(obsolete)
+
+    on rollback:
+        obsolete := old(tens) // 10
+"""
+    text = edited(LEDGER, ("obsolete += 1", "tens += 10"), ("obsolete", "tens")) + handlers
+    new = build(ledger.directory, "tens", text, "old", rollback=True)
+    await nodes.run_as(ledger.old, "n1")
+    await nodes["n1"].request(ledger.old.Keep(1, ""))
+    await nodes.run_as(new, "n1")
+    assert nodes["n1"].code.tens == 10
+    await nodes["n1"].request(new.Keep(1, ""))
+    await nodes["n1"].stop()
+    nodes.roll_back(new, "n1")
+    with pytest.raises(UpgradeRefused, match=r"upgrade of n1 fails.*unchanged"):
+        await nodes.run_as(new, "n1")
+    await nodes.run_as(ledger.old, "n1")
+    assert nodes["n1"].code.obsolete == 2
