@@ -63,6 +63,7 @@ def _fields(kind: Any) -> tuple[str, ...]:
 @cache
 def _defaults(kind: Any) -> dict[str, object]:
     """Return the defaults of an instance's fields, as payloads fill them in."""
+    found: list[tuple[str, Any, Any]]
     if issubclass(kind, msgspec.Struct):
         given = zip(kind.__struct_fields__[::-1], kind.__struct_defaults__[::-1], strict=False)
         found = [(name, one, getattr(one, "factory", None)) for name, one in given]
