@@ -33,7 +33,7 @@
                     "match" "case" "pass" "linearize" "fifo" "reliable" "unreliable")
                   'symbols)
      . font-lock-keyword-face)
-    ("^\\(?:network\\|clocks +drift\\)\\_>\\|\\_<at most once\\_>" . font-lock-keyword-face)
+    ("^\\(?:network\\|clocks +drift\\|upgrade +invariant\\|upgrades +from\\)\\_>\\|\\_<at most once\\_>" . font-lock-keyword-face)
     ("\\_<\\(pending\\|invoked\\|linearized\\) +[A-Z]" 1 font-lock-keyword-face)
     (,(regexp-opt '("true" "false" "none" "zero" "self" "now") 'symbols) . font-lock-constant-face)
     ("\\_<[A-Z]\\(?:\\sw\\|\\s_\\)*" . font-lock-type-face)))

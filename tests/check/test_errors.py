@@ -15,6 +15,7 @@ from accordant.syntax import parse
 
 ERRORS = Path(__file__).parent / "errors"
 SYNTAX_ERRORS = Path(__file__).parents[1] / "syntax" / "errors"
+UPGRADE_ERRORS = Path(__file__).parents[1] / "upgrade" / "errors"
 PROGRAMS = sorted(ERRORS.glob("*.accord"))
 
 
@@ -45,7 +46,7 @@ def test_every_golden_has_a_program() -> None:
 def test_every_code_has_a_golden() -> None:
     """Codes of use (`E5..`) are mistakes in options and files, not in specs."""
     shown: set[str] = set()
-    for folder in (ERRORS, SYNTAX_ERRORS):
+    for folder in (ERRORS, SYNTAX_ERRORS, UPGRADE_ERRORS):
         for golden in folder.glob("*.err"):
             shown |= set(re.findall(r"^\w+\[(\w+)\]", golden.read_text(encoding="utf-8"), re.M))
     wanted = {code.value for code in Code if not code.value.startswith("E5")}

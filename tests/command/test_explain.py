@@ -10,6 +10,7 @@ import pytest
 from accordant.diagnostics import Code, Source, SpecError
 from accordant.frontend import compile_source
 from accordant.library.explanations import explanations
+from accordant.upgrade import compose
 
 from tests.command.running import run
 
@@ -22,10 +23,11 @@ def examples(code: str) -> list[str]:
     return re.findall(r"^```accord\n(.*?)^```", EXPLAINED[code].text, re.MULTILINE | re.DOTALL)
 
 
-def given(text: str) -> set[str]:
-    """Return the codes of all diagnostics that a spec gets."""
+def given(text: str, *previous: str) -> set[str]:
+    """Return the codes of all diagnostics that a spec gets, or else its upgrade."""
     try:
-        return {d.code.value for d in compile_source(Source("example.accord", text)).warnings}
+        *old, new = (compile_source(Source("example.accord", one)) for one in (*previous, text))
+        return {d.code.value for d in (compose(old, new, "rolling") if old else new).warnings}
     except SpecError as error:
         return {d.code.value for d in error.diagnostics}
 
@@ -36,9 +38,9 @@ def test_every_diagnostic_is_explained() -> None:
 
 @pytest.mark.parametrize("code", [code for code in EXPLAINED if code[:2] != "E5" or code == "E506"])
 def test_the_examples_show_it(code: str) -> None:
-    wrong, mended = examples(code)
-    assert given(wrong) == {code}
-    assert given(mended) == set()
+    *previous, wrong, mended = examples(code)
+    assert given(wrong, *previous) == {code}
+    assert given(mended, *previous) == set()
 
 
 @pytest.mark.parametrize("code", sorted({"E501", "E503", "E504"}))

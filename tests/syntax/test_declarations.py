@@ -167,10 +167,9 @@ def test_places_are_exact(path: Path) -> None:
                 assert text_of(node.span) == node.text
             case tree.BinaryExpression():
                 written = text_of(node.operator_span)
-                assert written == node.operator or (written, node.operator) == (
-                    "leads to",
-                    "implies",
-                )
+                chained = {(order, "and") for order in ("<", "<=", ">", ">=")}
+                others = {("leads to", "implies"), *chained}
+                assert written == node.operator or (written, node.operator) in others
             case tree.RoleDeclaration() | tree.Handler() | tree.If():
                 text = text_of(node.span)
                 assert text.split()[0] in {"role", "object", "on", "if"}

@@ -12,7 +12,6 @@ from accordant.prove.options import VerifyOptions
 from accordant.syntax.format import formatted
 from accordant.upgrade import Composed, Incompatible, Mode, compose, migrations
 from accordant.verdict import Reachable
-from msgspec.structs import replace
 
 from tests.compiling import compile_spec, compile_text
 from tests.upgrade.versions import (
@@ -114,27 +113,29 @@ def test_a_node_may_first_start_in_the_new_version() -> None:
 
 
 MIGRATIONS = {
-    "sets": "        for (k, v) in old(pairs):\n            if v: some_ += k\n            sets[v] += k",
-    "maps": "        for k in old(keys): table[k] := old(flags)[k]\n        clear table[k] where k in some_",
-    "options": "        if old(maybe) is some k and k in old(keys): table[k] := true\n"
-    "        elif old(self is Down): become Up\n        else: some_ := old(keys)",
-    "in order": "        some_ := old(keys)\n        let before = some_\n        some_ -= before\n"
-    "        sets[true] := before + some_",
-    "counters": "        count := old(seq).next\n        if count > zero: become Up",
+    "sets": "for (k, v) in old(pairs):; if v: some_ += k; sets[v] += k",
+    "maps": "for k in old(keys): table[k] := old(flags)[k];clear table[k] where k in some_",
+    "options": "if old(maybe) is some k and k in old(keys): table[k] := true;"
+    "elif old(self is Down): become Up;else: some_ := old(keys)",
+    "in order": "some_ := old(keys);let was = some_;some_ -= was;sets[true] := was + some_",
+    "counters": "count := old(seq).next;if count > zero: become Up",
 }
+"""Bodies of `on upgrade`, with `;` for the end of a line."""
 
 
 @pytest.mark.parametrize("name", MIGRATIONS)
 def test_an_upgrade_does_not_change_what_formulas_see(name: str) -> None:
+    body = MIGRATIONS[name].replace(";", "\n        ")
     head = "protocol P\nopaque K\ncounter C\nrole N:\n    durable state\n"
     old = head + (
         "    durable keys: set K\n    durable pairs: set (K, bool)\n    durable maybe: option K\n"
-        "    durable flags: map K to bool\n    durable seq: C\n    state Down (initial)\n    state Up\n"
+        "    durable flags: map K to bool\n    durable seq: C\n"
+        "    state Down (initial)\n    state Up\n"
     )
     new = head + (
         "    durable some_: set K\n    durable sets: map bool to set K\n    durable count: C\n"
         "    durable table: map K to bool\n    state Down (initial)\n    state Up\n"
-        f"    on upgrade:\n{MIGRATIONS[name]}\n"
+        f"    on upgrade:\n        {body}\n"
         "safety same: forall n: N, k: K, b: bool, c: C:\n"
         "    (old(k in n.some_) iff k in n.some_) and (old(k in n.sets[b]) iff k in n.sets[b])\n"
         "    and old(n.table[k]) = n.table[k] and (old(n is Up) iff n is Up)\n"
@@ -242,7 +243,8 @@ def test_a_chain_reads_a_node_through_all_migrations(mode: Mode) -> None:
 def test_roles_come_and_go() -> None:
     told = "\n            output Elected\n            broadcast Won to Watcher"
     more = edited(ELECTION, "Enough: output Elected", f"Enough:{told}")
-    more += "message Won\noutput Seen\nrole Watcher:\n    state A (initial):\n        on Won: output Seen\n"
+    more += "message Won\noutput Seen\nrole Watcher:\n"
+    more += "    state A (initial):\n        on Won: output Seen\n"
     assert is_proved(composed("stop", more, ELECTION))
     grown = composed("rolling", ELECTION, more)
     assert is_proved(grown)
@@ -312,7 +314,7 @@ def test_what_is_said_of_upgrades_is_left_alone_and_formatted() -> None:
     )
     one, other = compile_text(text), compile_text(plain)
     assert spec_hash(one.protocol) == spec_hash(other.protocol)
-    assert one.model == replace(other.model)
+    assert one.model == other.model
     assert formatted(Source("v2.accord", text), Diagnostics()) == text
 
 

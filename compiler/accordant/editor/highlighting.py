@@ -46,6 +46,13 @@ _KINDS: Final = {
 _NUMBERS: Final = {type_: number for number, type_ in enumerate(TOKENS)}
 _DECLARATION: Final = 1
 
+_PHRASE: Final = re.compile(
+    r"^(?P<a>upgrades?)(?= +(?:invariant|from)\b)|^ *on +(?P<b>upgrade|rollback)(?=:)"
+    r"|^const [^=#\n]*:[^=#\n]*[\w)] +(?P<c>default)\b",
+    re.MULTILINE,
+)
+"""The words that are keywords only in a phrase."""
+
 _PART: Final = re.compile(r'(?P<doc>"""[\s\S]*?(?:"""|\Z))|(?P<comment>#[^\n]*)|(?P<word>\w+)')
 
 
@@ -68,6 +75,7 @@ def _tokens(analysis: Analysis) -> Iterator[tuple[int, int, int, _Type, int]]:
     """Yield line, column, length, type and modifiers of each token."""
     text = analysis.text
     names = {} if analysis.declarations is None else analysis.declarations.uses.names
+    phrases = {found.start(found.lastgroup or 0) for found in _PHRASE.finditer(text.source.text)}
     for part in _PART.finditer(text.source.text):
         line, column = text.place_at(part.start())
         if part.lastgroup == "comment":
@@ -85,5 +93,5 @@ def _tokens(analysis: Analysis) -> Iterator[tuple[int, int, int, _Type, int]]:
                 yield line, column, len(part[0]), _KINDS[entity.kind], modifiers
             elif part[0].isdecimal():
                 yield line, column, len(part[0]), _Type.Number, 0
-            elif part[0].upper() in WORD_TYPES:
+            elif part[0].upper() in WORD_TYPES or part.start() in phrases:
                 yield line, column, len(part[0]), _Type.Keyword, 0

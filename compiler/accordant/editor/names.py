@@ -10,6 +10,7 @@ from typing import Final
 from lsprotocol import types
 
 from accordant.check import declarations
+from accordant.check.mentions import mentions as words_in
 from accordant.check.uses import Place
 from accordant.diagnostics import Span
 from accordant.editor.analysis import Analysis, analyse
@@ -110,6 +111,13 @@ def renamed(analysis: Analysis, position: types.Position, name: str) -> list[typ
         raise RefusedError(f"`{entity.name}` is declared in {entity.span.source.path}")
     if re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name) is None or name in RESERVED:
         raise RefusedError(f"`{name}` is not a name")
+    spec = None if analysis.declarations is None else analysis.declarations.protocol
+    if (
+        spec
+        and entity.kind is not Kind.LOCAL
+        and entity.name in words_in((spec.migrations, spec.upgrade_invariants))
+    ):
+        raise RefusedError(f"an upgrade uses `{entity.name}`, perhaps as the previous version's")
     text = analysis.text
     places = analysis.mentions[entity.span.line, entity.span.column]
     parts: list[str] = []

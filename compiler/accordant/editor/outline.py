@@ -24,8 +24,21 @@ def outline(text: Text, protocol: tree.Protocol) -> list[types.DocumentSymbol]:
             continue
         kind, detail = _kind(declaration)
         parts = _parts(text, declaration) if isinstance(declaration, tree.RoleDeclaration) else ()
-        found.append(_symbol(text, declaration.name, declaration.span, kind, detail, parts))
-    return found
+        own = (*parts, *_migrations(text, protocol, declaration.name.text if parts else ""))
+        found.append(_symbol(text, declaration.name, declaration.span, kind, detail, own))
+    for claim in protocol.upgrade_invariants:
+        found.append(_symbol(text, claim.name, claim.span, _PROPERTY, "upgrade invariant"))
+    found += _migrations(text, protocol, None)
+    return sorted(found, key=lambda symbol: symbol.range.start.line)
+
+
+def _migrations(
+    text: Text, protocol: tree.Protocol, role: str | None
+) -> Iterator[types.DocumentSymbol]:
+    for one in protocol.migrations:
+        if one.role == role:
+            title = tree.Name(f"on {one.kind}", one.span)
+            yield _symbol(text, title, one.span, types.SymbolKind.Method, "")
 
 
 def _kind(
