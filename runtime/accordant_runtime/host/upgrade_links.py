@@ -66,7 +66,7 @@ def convert_outboxes(
         if forward and version not in other_versions(target):
             raise MigrationError(
                 f"its outbox to {peer} still has messages of the version {version[:12]}. Run the "
-                f"previous module until {peer} has them, or build with `--from` for both versions"
+                f"previous module until {peer} has them, and stop the node with SIGTERM"
             )
         ends[peer, version] = max(ends.get((peer, version), 0), first + note[0])
     notes.pop(SENT_IN, None)
