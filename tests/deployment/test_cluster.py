@@ -197,3 +197,23 @@ def test_torture_upgrades_during_the_run(
     code = main([*words, "--seconds", "12", "--rate", "40", "--json"])
     result = json.loads(capsys.readouterr().out)
     assert (result["trace"], result["faults"]["upgrade"], code) == ("conforms", 1, 0)
+
+
+def test_a_cluster_whose_members_have_changed(tmp_path: Path) -> None:
+    old = build(tmp_path, "old", ORDERS)
+    text = edited(ORDERS, ("100 to 200", "100 to 200\n    durable extra: bool"))
+    new = build(tmp_path, "new", text, "old", rollback=True)
+
+    async def run() -> None:
+        async with Cluster(old, 2, data=tmp_path / "cluster") as cluster:
+            joined = await cluster.replace("s1")
+            await cluster.request(joined, old.Place("a"))
+            assert len(await cluster.upgrade(new)) == 3
+            last = await cluster.add("Shop")
+            assert len(await cluster.roll_back(old)) == 4
+            await cluster.request(last, old.Place("b"))
+            await cluster.until(lambda: old.Done("b") in [t.output for t in cluster.outputs])
+            found = await cluster.variables(joined)
+            assert [*found["done"], *found["outbox"]] == ["a"]
+
+    asyncio.run(run())

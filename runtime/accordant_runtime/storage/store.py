@@ -58,6 +58,7 @@ from accordant_runtime.storage.directory import LOCK, DirectoryLock, StorageErro
 from accordant_runtime.storage.files import Place, ValueFiles
 from accordant_runtime.storage.values import StoredValueError, ValueCodec
 from accordant_runtime.storage.voids import Voids
+from accordant_runtime.versions import upgrade_from
 
 FORMAT: Final = 3
 DATABASE: Final = "state.sqlite"
@@ -114,9 +115,11 @@ class OtherVersion(StorageError):
     """A directory holds data of another version of the spec; `stored` is its identity record."""
 
     def __init__(self, directory: Path, module: Module, stored: Mapping[str, str]) -> None:
+        version = stored.get("program_sha256") or stored.get("spec_sha256", "")
+        remedy = _MIGRATE if upgrade_from(module, version) else _remedy(module)
         super().__init__(
             f"{directory} holds the data of another version of the spec (by its hash): "
-            f"{stored.get('spec_sha256')}; this one is {module.SPEC_SHA256}{_remedy(module)}"
+            f"{stored.get('spec_sha256')}; this one is {module.SPEC_SHA256}{remedy}"
         )
         self.stored = stored
 
@@ -563,6 +566,7 @@ _ADVICE: Final = (
     "Nothing was changed. Restore an up-to-date copy, or leave the node down; starting it with an "
     "empty directory would lose its promises"
 )
+_MIGRATE: Final = ". Migrate it first: start the node, or use `accordant cluster upgrade`"
 _WHAT: Final = {
     "protocol": "protocol",
     "spec_sha256": "version of the spec (by its hash)",
