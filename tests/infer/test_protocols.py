@@ -37,7 +37,7 @@ def test_it_is_proved_from_safety_alone(name: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "name", ["multi_paxos", "reliable_broadcast", "shard_transfer", "three_phase_commit"]
+    "name", ["previous/multi_paxos_1", "reliable_broadcast", "shard_transfer", "three_phase_commit"]
 )
 def test_a_spec_of_the_library_is_proved_without_its_invariants(name: str) -> None:
     one = bare(ROOT / f"specs/{name}.accord")

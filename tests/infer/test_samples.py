@@ -43,7 +43,7 @@ def test_they_come_to_the_states_that_the_evaluator_comes_to() -> None:
 def test_a_large_set_is_sent_and_a_leader_fills_a_gap() -> None:
     """All that is proved holds in these states, too."""
     text = (
-        (ROOT / "specs/multi_paxos.accord").read_text("utf-8")
+        (ROOT / "specs/previous/multi_paxos_1.accord").read_text("utf-8")
         + """
 invariant few_votes:
     forall s: set Vote, i, j: Slot, b, c: Ballot, v, w: Command:

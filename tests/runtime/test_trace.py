@@ -91,7 +91,7 @@ def test_what_the_code_does_is_the_model_s(tmp_path: Path, spec: Path, batch: in
 
 def test_a_trace_with_whole_sets_of_records_conforms(tmp_path: Path) -> None:
     """Older modules wrote the whole set at each change."""
-    spec = SPECS / "multi_paxos.accord"
+    spec = SPECS / "previous/multi_paxos_1.accord"
     whole = 'note(writes, "votes", (), frozenset(self.votes) | '
     files = traced(tmp_path, spec, (('self._sets.added(writes, "votes", (), ', whole),), steps=400)
     assert any('["votes",[],' in path.read_text().replace(" ", "") for path in files.values())

@@ -8,16 +8,22 @@ from __future__ import annotations
 
 import json
 import sqlite3
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import pytest
 from accordant_runtime.contract import given_up
+from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig
 from accordant_runtime.host.identity import describe
+from accordant_runtime.host.identity import identity as identity_of
+from accordant_runtime.host.logs import node_logger
 from accordant_runtime.host.restarts import beginning
+from accordant_runtime.host.upgrade import migrate
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import DATABASE, Identity, SqliteStore
 from accordant_runtime.storage.values import ValueCodec
+from accordant_runtime.versions import upgrade_from
 
 from tests.host.modules import generated
 
@@ -44,6 +50,25 @@ def laid_out(directory: Path, stored: dict[str, Any]) -> None:
     connection.close()
 
 
+def migrated(module: Any, directory: Path, stored: dict[str, Any]) -> list[Any]:
+    """Migrate the data of a spec that has changed since, as a node does; return its rows."""
+    id, shape = stored["identity"]["node"], json.loads(stored["identity"]["cluster"])
+    members = [(name, role) for role, names in shape["roles"].items() for name in names]
+    nodes = {
+        name: NodeConfig(
+            name,
+            role,
+            Address("127.0.0.1", port),
+            constants=shape["constants"] if name == id else {},
+        )
+        for port, (name, role) in enumerate(members, 7001)
+    }
+    config = ClusterConfig(module.PROTOCOL, nodes)
+    assert migrate(module, id, config, directory, logger=node_logger(id, "error"))
+    with closing(SqliteStore(directory, module, identity_of(module, config, id))) as store:
+        return store.load()
+
+
 @pytest.mark.parametrize(
     "stored", STORED, ids=lambda stored: f"{stored['module']}-{stored['identity']['role']}"
 )
@@ -57,6 +82,20 @@ def test_data_of_an_earlier_version(tmp_path: Path, stored: dict[str, Any]) -> N
     identity = Identity(
         module.PROTOCOL, module.SPEC_SHA256, id, role, describe(module, cluster, constants)
     )
+
+    if upgrade_from(module, facts["spec_sha256"]) is not None:
+        rows = {(w.variable, w.keys): w.value for w in migrated(module, tmp_path, stored)}
+        codec = ValueCodec(module)
+        for _, variable, keys, value, *_ in filter(lambda row: row[1], stored["durable"]):
+            place = variable, codec.decode(bytes.fromhex(keys))
+            before = codec.decode(bytes.fromhex(value))
+            if isinstance(before, frozenset):  # sets were written whole, and now by element
+                assert {k[-1] for v, k in rows if (v, k[:-1]) == place} == before
+            elif place in rows:
+                assert rows[place] == before
+            else:
+                assert before == getattr(module.ROLES[role](id, cluster, **constants), variable)
+        return
 
     def opened() -> tuple[Any, str]:
         store = SqliteStore(tmp_path, module, identity)
