@@ -126,7 +126,7 @@ class Upgrade:
 
         `nodes` are the same two, each with its module, the old one first.
         """
-        migration, fields, constants = self._migration, {}, {}
+        migration, fields, constants = self._migration, dict[str, Any](), dict[str, object]()
         class_, into, out = migration.ROLES[source.ROLE], {}, {}
         for module, code in nodes:
             into[code], out[code] = Conversion(module, migration), Conversion(migration, module)

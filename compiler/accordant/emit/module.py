@@ -115,11 +115,12 @@ class ModuleWriter:
         tables = ["", "", *self.tables(), *self.versions()]
         body += self.helpers(set(_WORD.findall("\n".join(body + tables)))) + tables
         text = "\n".join(body) + "\n"
+        versions = self.protocol, *(previous.protocol for previous in self.previous)
         head = [
             *self.header(),
             "",
             *self.pragmas(text),
-            *_imports(text, any(one.protocol.constants for one in (self, *self.previous))),
+            *_imports(text, any(protocol.constants for protocol in versions)),
             "",
         ]
         return "\n".join(head) + "\n" + text

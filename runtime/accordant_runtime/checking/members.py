@@ -11,6 +11,7 @@ import json
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import TypeGuard
 
 from accordant_runtime.codec import Json
 from accordant_runtime.contract import NodeId
@@ -40,7 +41,7 @@ def all_members(files: Iterable[Path]) -> dict[str, list[NodeId]]:
     return {role: list(ids) for role, ids in found.items()}
 
 
-def is_roster(data: Json) -> bool:
+def is_roster(data: Json) -> TypeGuard[dict[str, list[NodeId]]]:
     """Whether JSON data is a list of node names for each role."""
     return isinstance(data, dict) and all(
         isinstance(ids, list) and all(isinstance(id, str) for id in ids) for ids in data.values()
