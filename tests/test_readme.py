@@ -86,6 +86,7 @@ AFTERWARDS: dict[str, Callable[[Shell], None] | None] = {
     "docs/tutorial.md": finish_the_tutorial,
     "docs/tasks.md": finish_the_tasks,
     "docs/coming-from.md": None,
+    "docs/upgrades.md": None,
 }
 
 

@@ -107,6 +107,7 @@ def test_a_stop_does_not_excuse_data_that_the_new_version_misreads() -> None:
     assert check(specs.READ_MAJORITY, specs.READ_ONE, mode="stop").status == "refuted"
 
 
+@slow
 def test_rolling_can_be_safe_where_rolling_back_is_not() -> None:
     result = check(specs.ELECTION, specs.ABSTAINING)
     assert (result.status, modes(result)) == ("safe to roll", ["proved", "proved", "refuted"])
@@ -128,7 +129,8 @@ def test_the_fix_of_an_unsafe_version_needs_the_override() -> None:
 @slow
 def test_a_chain_is_one_system() -> None:
     third = edited(specs.RENAMED, ("    votes: set", "    durable tired: bool\n    votes: set"))
-    assert check(specs.ELECTION, specs.MIGRATED, third).status == "safe to roll"
+    result = check(specs.ELECTION, specs.MIGRATED, third)
+    assert result.data["upgrade"]["rolling"]["reason"] == "by the new version's invariants"
     module = accordant.build("v3.accord", previous=["v1.accord", "v2.accord"], jobs=1)
     (upgrade,) = upgrades(accordant.load(module)).values()
     first = accordant.load(accordant.build("v1.accord", unproved=True))

@@ -132,10 +132,11 @@ ABSTAINING = (
         (
             "option Candidate\n",
             "option Candidate\n    durable abstains: bool\n\n"
-            "    on request Abstain when voted is none:\n        abstains := true\n        output Abstained\n",
+            "    on request Abstain when voted is none:\n"
+"        abstains := true\n        output Abstained\n",
         ),
     )
-    + "safety abstains_for_good: forall v: Voter: output Abstained at v implies not sent Vote from v\n"
+    + "safety final: forall v: Voter: output Abstained at v implies not sent Vote from v\n"
 )
 
 GRANTING = edited(
@@ -143,7 +144,8 @@ GRANTING = edited(
     ("message Vote", "message Vote(flag: bool)"),
     (
         "reply Vote\n",
-        "reply Vote(true)\n\n    on Ask from c when voted is some other and other != c: reply Vote(false)\n",
+        "reply Vote(true)\n\n"
+"    on Ask from c when voted is some other and other != c: reply Vote(false)\n",
     ),
     ("on Vote from v:", "on Vote(flag) from v when flag:"),
 )

@@ -7,10 +7,10 @@ longer search. Every proof ends with Houdini on the composed model, so no lemma 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from itertools import product
+from itertools import pairwise, product
 from typing import TypeAlias
 
 from msgspec import structs
@@ -79,7 +79,7 @@ class _Proof:
             if isinstance(action.trigger, Requested) and action.trigger.request in requests
         }
         self._facts: list[Lemma] = []
-        self._inclusions = ""
+        self._added = "".join(_version_order(composed))
         self._notes: list[str] = []
         self._vacuous = ""
 
@@ -144,7 +144,7 @@ class _Proof:
                 self._vacuous = f"there may be no quorum {result.name}"
         true = {r.name for r in results if r.kind == "fact" and isinstance(r.verdict, FactProved)}
         self._facts = [fact for fact in composed.facts if fact.property.name in true]
-        self._inclusions = "".join(text for name, text in texts.items() if name in true)
+        self._added += "".join(text for name, text in texts.items() if name in true)
 
     def _losses(self, lemmas: Sequence[Lemma]) -> list[_Lost]:
         """Return choices of histories for a stop to empty: those that no lemma needs, and all."""
@@ -157,7 +157,7 @@ class _Proof:
     def _extended(
         self, lemmas: Sequence[Lemma], lost: _Lost, more: Sequence[Declaration] = ()
     ) -> Composed:
-        one = self._composed.extended((*self._facts, *lemmas), self._inclusions + text_of(more))
+        one = self._composed.extended((*self._facts, *lemmas), self._added + text_of(more))
         return replace(one, model=forgetting(one.model, self._stops, lost - observed(one.model)))
 
     def _filter(
@@ -263,6 +263,14 @@ class _Proof:
 
     def _refuted(self, execution: Reachable) -> Attempt:
         return Attempt(self._composed, False, f"{execution.name} is violated", execution)
+
+
+def _version_order(composed: Composed) -> Iterator[str]:
+    """Yield the lemmas that a node which has taken an upgrade of a chain has taken those before."""
+    for role, (first, second) in product(composed.model.roles, pairwise(composed.steps)):
+        if {first.flag, second.flag} <= {variable.name for variable in role.variables}:
+            claim = f"forall n_: {role.name}: n_.{second.flag} implies n_.{first.flag}"
+            yield f"invariant {role.name}_{second.flag}_in_order: {claim}\n"
 
 
 def _only(model: Model, names: Set[str]) -> Model:

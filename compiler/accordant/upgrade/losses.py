@@ -37,12 +37,12 @@ def lossy(model: Model) -> frozenset[Symbol]:
 
 
 def observed(model: Model) -> frozenset[Symbol]:
-    """Return the symbols that safety properties or actions read, other than to receive or record."""
+    """Return the symbols that safety properties or actions read, except to receive or record."""
     found = {s for p in model.properties if p.kind == "safety" for s in symbols_of(p.formula)}
     for action in model.actions:
         own = action.trigger.message if isinstance(action.trigger, Received) else None
         found |= {s for s in symbols_of(action.guard) if s.declared != own}
-        formulas = (part.formula for part in (*action.assertions, *action.contents))
+        formulas = [a.formula for a in action.assertions] + [c.formula for c in action.contents]
         found.update(*map(symbols_of, (action.assumption, *formulas)))
         found.update(*(symbols_of(u.value) - {u.symbol} for u in action.updates))
     return frozenset(found)

@@ -10,7 +10,7 @@ from accordant.diagnostics import Span
 from accordant.model.system import Action, Model, Requested
 from accordant.report.text.executions import trace_data
 from accordant.report.text.sequence_diagram import Event, diagram
-from accordant.report.text.upgrade import step_text
+from accordant.report.text.upgrade import STOP, step_text
 from accordant.verdict import Reachable
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ class _Translation:
                 verb = "upgrade" if request == one.upgrade else "roll back"
                 step["event"] = f"{verb} to {self._labels[self._index(node)]}"
             elif request == one.stop:
-                step["event"] = "full stop of all nodes"
+                step["event"] = STOP
         changed["variables"] = self._variables(changed["variables"])
         changed["records"] = [self._words(record) for record in changed["records"]]
 

@@ -10,6 +10,9 @@ Data: TypeAlias = Mapping[str, Any]
 TITLES: Final = {"stop": "full stop", "rolling": "rolling upgrade", "rollback": "rolling back"}
 """What reports call the modes."""
 
+STOP: Final = "full stop of all nodes"
+"""The one step that belongs to no node."""
+
 _BACK: Final = {"proved": "is safe", "refuted": "is NOT safe", "unknown": "is not proved"}
 
 
@@ -97,6 +100,8 @@ def conclusion(data: Data) -> str:
 
 def step_text(step: Data) -> str:
     """Return a step in one line, with the version that takes it."""
+    if step["event"] == STOP:
+        return STOP
     sender = "" if step["sender"] is None else f" from {step['sender']}"
     text = ", ".join(
         (f"{step['node']} ({step['version']}): {step['event']}{sender}", *step["choices"])
