@@ -133,7 +133,7 @@ ABSTAINING = (
             "option Candidate\n",
             "option Candidate\n    durable abstains: bool\n\n"
             "    on request Abstain when voted is none:\n"
-"        abstains := true\n        output Abstained\n",
+            "        abstains := true\n        output Abstained\n",
         ),
     )
     + "safety final: forall v: Voter: output Abstained at v implies not sent Vote from v\n"
@@ -145,7 +145,7 @@ GRANTING = edited(
     (
         "reply Vote\n",
         "reply Vote(true)\n\n"
-"    on Ask from c when voted is some other and other != c: reply Vote(false)\n",
+        "    on Ask from c when voted is some other and other != c: reply Vote(false)\n",
     ),
     ("on Vote from v:", "on Vote(flag) from v when flag:"),
 )

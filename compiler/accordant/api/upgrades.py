@@ -154,7 +154,8 @@ def _with_cache(settings: Settings) -> Iterator[Settings]:
 def _check(checked: Checked, settings: Settings, options: VerifyOptions, call: Call) -> None:
     plan, seconds = checked.plan, infer_seconds(settings)
     for index, one in enumerate(plan.old):
-        alone = replace(options, objects=False, vacuity=False)
+        marked = any(claim.marks for claim in one.model.linearizabilities)  # lemmas may need them
+        alone = replace(options, objects=marked, vacuity=False)
         checked.old.append(verify_with_found(one, alone, call.advance, seconds))
         if (execution := _forbidden(checked.old[-1], checked.new)) is not None:
             checked.unsafe = index, execution
@@ -162,7 +163,7 @@ def _check(checked: Checked, settings: Settings, options: VerifyOptions, call: C
     old = [_with_inferred(one, report) for one, report in zip(plan.old, checked.old, strict=True)]
     new = _with_inferred(plan.new, checked.new)
     reusable = all(p.status == "proved" for report in checked.old for p in report.properties)
-    reusable &= _is_closed(checked.new)
+    reusable &= all(map(_is_closed, (*checked.old, checked.new)))
 
     def check(mode: Mode, seconds: float) -> None:
         def progress(done: int, total: int, text: str) -> None:
