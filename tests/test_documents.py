@@ -37,6 +37,7 @@ CLAIMS = {
         "docs/mutations.md": "sh",
     },
     "tests/test_protocols.py": {"docs/protocols.md": "python"},
+    "tests/cluster/test_membership_page.py": {"docs/membership.md": "toml=2"},
     "tests/cluster/test_documentation.py": {
         "docs/cluster.md": "python=2 sh=6 toml=2",
         "docs/histories.md": "sh=1",

@@ -66,7 +66,7 @@ def command_line() -> argparse.ArgumentParser:
     _editor_options(commands)
     _shelf_options(commands)
     add_cluster(commands, lazily("cluster"))
-    add_members(commands, lazily("members"))
+    add_members(commands, lazily("administer"))
     add_torture(commands, lazily("torture"))
     return parser
 

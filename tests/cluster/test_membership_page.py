@@ -1,0 +1,57 @@
+"""The hosts of docs/membership.md, as processes on the loopback."""
+
+from __future__ import annotations
+
+import json
+import re
+import socket
+import subprocess
+import sys
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+PAGE = Path(__file__).parents[2] / "docs" / "membership.md"
+ACCORDANT = sys.executable, "-m", "accordant"
+
+
+@pytest.mark.slow
+def test_a_node_joins_and_replaces_a_founder(tmp_path: Path) -> None:
+    def accordant(line: str) -> str:
+        command = [*ACCORDANT, *line.split()]
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def start(id: str, *more: str) -> subprocess.Popen[bytes]:
+        line = f"node raft --id {id} --cluster cluster.toml --data {id} --app kv".split()
+        node = stack.enter_context(subprocess.Popen([*ACCORDANT, *line, *more], cwd=tmp_path))
+        stack.callback(node.kill)
+        return node
+
+    with ExitStack() as stack:
+
+        def free(_: object) -> str:
+            port = stack.enter_context(socket.socket())
+            port.bind(("127.0.0.1", 0))
+            return f"127.0.0.1:{port.getsockname()[1]}"
+
+        text = re.sub(r"10\.0\.0\.\d:\d+", free, PAGE.read_text("utf-8"))
+    founders, joiner = re.findall(r"```toml\n(.*?)```", text, re.DOTALL)
+    (tmp_path / "cluster.toml").write_text(founders)
+    for line in ("init certs", "admin certs admin", "node certs s1 s2 s3 s4"):
+        accordant(f"certs {line}")
+    with ExitStack() as stack:
+        nodes = {}
+        for id in ("s1", "s2", "s3"):
+            accordant(f"node raft --id {id} --cluster cluster.toml --data {id} --init")
+            nodes[id] = start(id)
+        accordant("members transfer s1")
+        (tmp_path / "cluster.toml").write_text(founders + joiner)
+        start("s4", "--join")
+        accordant("members replace s1 s4")
+        assert nodes["s1"].wait(30) == 2
+        listed = json.loads(accordant("members list --json"))
+        states = [member["state"].replace("leader", "voter") for member in listed]
+        assert states == ["removed", "voter", "voter", "voter"]
