@@ -26,6 +26,7 @@ CLAIMS = {
         "docs/simulator.md": "python sh=1",
     },
     "tests/test_readme.py": {
+        "docs/upgrades.md": "console",
         "README.md": "console",
         "docs/coming-from.md": "console",
         "docs/tasks.md": "console python=2 sh=2",
