@@ -159,7 +159,9 @@ EDITS: dict[str, tuple[str, ...]] = {
             "    on rollback: best := High if old(best) = Most else Low"
         ),
     ),
-    "a kept variable is changed": in_boss("    on upgrade: seq := seq.next"),
+    "a kept variable is changed": in_boss(
+        "    on upgrade: seq := seq.next\n    on rollback: log[seq] := none"
+    ),
     "initial values and kinds change": (
         *("best: Level = Low", "best: Level = High", "    seen:", "    durable seen:"),
         *("tries: map Key to bool", "tries: map Key to bool = true"),

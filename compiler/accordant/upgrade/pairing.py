@@ -225,7 +225,8 @@ class Pairing:
             for before in role.timers:
                 old, new = self.from_old.of(before), found.get((role.type.name, before.name))
                 old = _untimed(old) if timed and self.old.clocks is None else old
-                if new and (old.fields != new.fields or (timed and old.delay[0] != new.delay[0])):
+                alike = new and (before.fields, old.delay[0]) == (new.fields, new.delay[0])
+                if new and (old.fields != new.fields or (timed and not alike)):
                     if timed and durability(self.old, role).whole:
                         message = f"the timer `{new.name}` has changed, and runs on in an upgrade"
                         help_ = "give the new timer another name"

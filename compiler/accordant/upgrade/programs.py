@@ -138,7 +138,7 @@ class Programs:
         found: list[Statement] = []
         for name, pair in self._pairing.of_role(role):
             old, new = pair.old, pair.new
-            if old is None or old.kind == "const":
+            if old is None or old.kind == "const" or (old.kind == "ghost" and pair.shared):
                 continue
             if new is not None and self._goes_back((role, name), pair):
                 found += self._narrowed((role, name), old, new)
@@ -245,22 +245,10 @@ class Programs:
         move = Move(kept)
         if (direction, role) not in self.written:
             return move
-        body = self.written[direction, role]
-        direct = {  # what the target keeps and the migration reads without `old`
-            (role, name) for name in kept if pairs[name].shared and _mentions(body, name)
-        }
-        reads = named(self.read[direction] | direct, forward)
-        return changed(
-            move, request=request, reads=reads, writes=named(self.assigned[direction], not forward)
-        )
-
-
-def _mentions(body: Block, name: str) -> bool:
-    return any(
-        (isinstance(part, checked.Variable) and part.name == name)
-        or (isinstance(part, checked.InState) and name == "state")
-        for part in checked.walk(body)
-    )
+        direct = {(role, name) for name in kept}  # the migration can read these without `old`
+        reads = named(self.read[direction], forward)
+        writes = named(self.assigned[direction] | direct, not forward)
+        return changed(move, request=request, reads=reads, writes=writes)
 
 
 def _read(body: Block) -> Iterator[Place]:
