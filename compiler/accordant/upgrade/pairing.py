@@ -147,7 +147,7 @@ class Pairing:
         elif (conflict := self._conflict(old, new)) is not None:
             if isinstance(old, checked.Message) or _is_claimed(self.new, new):
                 self.conflicts.append(conflict)
-            if isinstance(new, checked.Output) and not old.volatile:
+            if isinstance(old, checked.Output) and not old.volatile:
                 self.notes.append(
                     f"a stored `{old.name}` that is not yet consumed can't be converted"
                 )
