@@ -208,3 +208,18 @@ def test_a_broadcast_may_not_skip_a_known_member(tmp_path: Path) -> None:
 def test_a_joiner_cannot_receive_what_was_broadcast_before_it(tmp_path: Path) -> None:
     result = gossip(tmp_path, {"early": ["b", "a"], "late": ["a", "b", "c", "d"]}, "early")
     assert (result.status, result.data["kind"]) == ("deviates", "causality")
+
+
+def test_nobody_can_join_a_recording_that_has_a_version_with_fixed_members(tmp_path: Path) -> None:
+    fixed = changed(
+        GOSSIP,
+        ("role Peer:", "quorum Most of Peer: 2 * size > total\nrole Peer:\n    seen: set Peer"),
+        ("on Rumor(news):", "on Rumor(news) when seen includes Most:"),
+    )
+    modules: Any = map(load_module, build(tmp_path, fixed, GOSSIP))
+    for incarnation, (module, members) in enumerate(zip(modules, ("a", "ab"), strict=True), 1):
+        trace = Trace(tmp_path / "a.trace", module)
+        trace.begin(module.Cluster(tuple(members)), "a", "Peer", {}, incarnation, 0)
+        trace.close(0)
+    with pytest.raises(UsageError, match="b joined later, but this version has a fixed set"):
+        checked(tmp_path)
