@@ -165,8 +165,6 @@ def test_advice_in_code_compiles(wrong: str, advice: str, right: str) -> None:
         ("record A(j: None | Job)", "`option Job`", "record A(j: option Job)"),
         ("union A: B(j: int | None)", "`option int`", "union A: B(j: option int)"),
         ("record A:\n    j: int", "`record A(name: T", "record A(j: int)"),
-        ("record A(j: int = 0)", "no default values", "record A(j: int)"),
-        ("union A: B(j: list int = [])", "no default values", "union A: B(j: list int)"),
         (
             "function a(o: Outcome): int =\n    match o:\n        case Success(c): c",
             "`a if e is",

@@ -105,17 +105,6 @@ DURATIONS = {
 """Units of time, in milliseconds."""
 
 
-_WITH_FIELDS = frozenset(
-    {"RECORD", "UNION", "MESSAGE", "REQUEST", "OUTPUT", "ASK", "TIMER"}
-    | {"FUNCTION", "PROCEDURE", "DEFINITION"}
-)
-
-
-def _in_fields(line: Sequence[Token], kinds: Sequence[str]) -> bool:
-    """Whether the line ends with the type of a field or parameter."""
-    return "RPAR" in kinds and "PLUS" not in kinds and any(t.type == "COLON" for t in line)
-
-
 def for_bar(line: Sequence[Token], rest: str) -> str | None:
     """Return what to write instead of `T | None`; `rest` is the text after the `|`."""
     other = re.match(r"\s*(\w+)(\[?)", rest)
@@ -153,8 +142,6 @@ def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | N
         return f"members with fields are the cases of a union: write `union {line[1]}:`"
     if first.type == "RECORD" and len(line) == 2:
         return f"the fields go in parentheses: `record {last}(name: T, other: U)`"
-    if token.type == "EQUAL" and first.type in _WITH_FIELDS and _in_fields(line, kinds):
-        return "there are no default values: remove this one, and give the value at each use"
     if last == "match" and last is not first:
         return (
             "`match` is a statement; in a function or other expression, write "
