@@ -883,7 +883,7 @@ class IsPrefix(Placed, frozen=True):
 
 
 class Interval(Placed, frozen=True):
-    """`range(start, stop)`: the *set* of the integers with `start <= i < stop`."""
+    """`range(start, stop)`: the *set* of the integers or counters with `start <= i < stop`."""
 
     start: Expression
     stop: Expression

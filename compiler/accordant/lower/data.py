@@ -81,13 +81,13 @@ def lower_data(scope: Context, node: Data) -> SymbolicValue:
             stop = length(whole) if node.stop is None else _bound(scope, whole, node.stop)
             return scope.shared(Scalar(sliced(whole, start, stop)), "slice")
         case checked.Interval(type=types.SetType(element=types.OrderedType() as counter)):
-            start, stop = scope.value(node.start), scope.value(node.stop)
+            first, beyond = scope.value(node.start), scope.value(node.stop)
             return SetValue(
                 scope.shapes.of(counter),
                 lambda row: conjunction(
                     (
-                        negation(scope.precedes(Scalar(row[0]), start)),
-                        scope.precedes(Scalar(row[0]), stop),
+                        negation(scope.precedes(Scalar(row[0]), first)),
+                        scope.precedes(Scalar(row[0]), beyond),
                     )
                 ),
             )

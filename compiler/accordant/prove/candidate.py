@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from fractions import Fraction
 from functools import cached_property
 from itertools import product
+from math import prod
 from typing import Any, NamedTuple
 
 import z3
@@ -52,7 +53,6 @@ class Candidate:
             pass
         for sort, known in self.names.items():
             known.update({} if known else {0: constants[any_of(signature, sort)]})
-        self.state = self._completed(tables)
         del self._context, self._model, self._read  # raw pointers, valid only while `model` lives
 
     def value(self, name: Name) -> Value:
@@ -69,8 +69,16 @@ class Candidate:
         ordered = (pair for sort in self._signature.orders for pair in self.names[sort].items())
         return frozenset(name for value, name in ordered if (name.sort, value) not in used)
 
-    def _completed(self, tables: Mapping[Symbol, Mapping[Row, Value]]) -> Structure:
-        signature = self._signature
+    @property
+    def function_rows(self) -> int:
+        """How many rows the functions of `state` have, which is known before it is built."""
+        functions = (symbol for symbol in self._signature.names if symbol.result != BOOL)
+        return sum(prod(len(self.names[sort]) for sort in f.arguments) for f in functions)
+
+    @cached_property
+    def state(self) -> Structure:
+        """The solver's model, with every function made total."""
+        signature, tables = self._signature, self.tables
         carriers = {sort: tuple(names) for sort, names in self.names.items()}
         relations: dict[Symbol, frozenset[Row]] = {}
         functions: dict[Symbol, dict[Row, Value]] = {}

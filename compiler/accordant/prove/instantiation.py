@@ -71,6 +71,7 @@ Decidable About Arrays?, 2006)."""
 _BUDGET = 600_000
 """Steps that the solver may take for one model."""
 
+_ROWS = 200_000  # of all functions in a model; a comprehension can have many arguments
 _ELEMENTS = 120
 """Elements of a model from which on it is given up."""
 
@@ -195,7 +196,7 @@ class Chase:
                 self._hopeless = True
                 break
             last = self._last = Candidate(self._signature, model_of(self._solver), self._constants)
-            if sum(map(len, last.names.values())) > _ELEMENTS:
+            if sum(map(len, last.names.values())) > _ELEMENTS or last.function_rows > _ROWS:
                 self._hopeless = True
                 break
             self._terms += last.terms

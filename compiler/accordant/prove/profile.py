@@ -84,11 +84,17 @@ class _Counting(Prover):
 
     def __init__(self, theory: Theory, seed: int) -> None:
         super().__init__(theory, seed)
+        self._whole = self
         self.attempts = 0
         self.instances: Counter[str] = Counter()
 
+    def _over(self, theory: Theory) -> Prover:
+        other = _Counting(theory, self._seed)
+        other._whole, other.instances = self, self.instances
+        return other
+
     def _ask(self, solver: Any) -> Any:
-        self.attempts += 1
+        self._whole.attempts += 1
 
         def told(reason: Any, *_: object) -> None:
             if reason is not None and reason.decl().name() == "inst":
@@ -100,7 +106,7 @@ class _Counting(Prover):
         return answer
 
     def _chased(self, chase: Chase) -> None:
-        self.attempts += 1
+        self._whole.attempts += 1
         self.instances += chase.instances
 
     def _formula(self, formula: Term, form: Form | None, label: str) -> Any:

@@ -24,12 +24,13 @@ The order of the attempts is what measurements on Paxos, shard transfer and Raft
    node that is said to exist has all that one of its role has.
 6. If more effort is asked for: the same again with other seeds and larger budgets.
 
-If only a glance is asked for, there is no third attempt.
+If only a glance is asked for, there is no third attempt. Where many properties say that something
+exists, matching is also tried with one of them at a time.
 
 With integers the attempts are fewer, and the chase gets a weakened question (see `integer_order`).
 With sums they are made with few lemmas about them first, and then with more (see `sum_lemmas`).
 With lists each is made with the laws of the prefix order and with those of the elements (see
-`collection_laws`).
+`collection_laws`). With maps alone, all of the above comes first (see `first_order`).
 
 The time for one obligation has a heavy tail: where one seed runs away, the next mostly proves it in
 a fraction of a second. So budgets are small at first, and other seeds come before longer ones.
@@ -47,19 +48,17 @@ from __future__ import annotations
 
 import itertools
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, Literal
 
 import z3
 
-from accordant.model.sorts import DeclaredSort
 from accordant.model.term import (
     BOOL,
     INT,
     Apply,
-    Element,
     Quantified,
     Sort,
     Symbol,
@@ -68,18 +67,18 @@ from accordant.model.term import (
     disjunction,
     free_variables,
     negation,
+    symbols_of,
 )
 from accordant.prove.blocking import FrugalChase
 from accordant.prove.collection_encoding import Collections
 from accordant.prove.collection_laws import Strength
-from accordant.prove.first_order import first_order_part, is_first_order
+from accordant.prove.first_order import FirstOrder
 from accordant.prove.fragment import adds_no_cycle, alternations, functions
 from accordant.prove.instantiation import HORIZON, WORK, Chase
 from accordant.prove.integer_order import IntegerOrder
 from accordant.prove.memory import keep_memory
 from accordant.prove.obligations import (
     Hypothesis,
-    Obligations,
     Task,
     has_integers,
     has_sums,
@@ -89,6 +88,8 @@ from accordant.prove.obligations import (
 from accordant.prove.rules import Signature
 from accordant.prove.sum_lemmas import Depth, sum_lemmas
 from accordant.prove.sums import abstracted, with_witnesses
+from accordant.prove.theory import Finding as Finding
+from accordant.prove.theory import Theory as Theory
 from accordant.prove.translate import Translator, assume
 from accordant.prove.triggers import Form, Matching, noticed
 
@@ -102,41 +103,8 @@ _INSTANCES = 120  # at most so many instances of totality in one attempt
 _ITERATIONS = 4  # of Z3's model-based instantiation with lists or maps, per `_GLANCE` of budget
 _WITNESS = 6  # with lists or maps: the weight of an instance that has a witness; Z3 stops at 20
 _SINGLES, _GROUPS = 8, 24  # with lists: choices among the hypotheses with witnesses
+_CROWD = 12  # from so many properties with witnesses on, so many are tried one at a time
 _OWN = 5_000  # formulas of tasks that are kept translated
-
-
-@dataclass(frozen=True, slots=True)
-class Theory:
-    """What all obligations of one model have in common."""
-
-    axioms: tuple[Hypothesis, ...]
-    properties: tuple[Hypothesis, ...]
-    symbols: tuple[Symbol, ...]
-    total: tuple[Symbol, ...]
-    members: Mapping[Sort, tuple[Element, ...]]
-    sorts: tuple[DeclaredSort, ...] = ()
-
-    @staticmethod
-    def of(work: Obligations) -> Theory:
-        """Return the theory of some obligations."""
-        model = work.model
-        return Theory(
-            work.axioms, work.properties, model.symbols, work.total, work.members, model.sorts
-        )
-
-
-@dataclass(frozen=True, slots=True)
-class Finding:
-    """What came of one task.
-
-    `unsat`: proved, from the hypotheses with the digests `core`. `sat`: with all hypotheses
-    the solver found a state. `unknown`: it gave up; `reason` in its words. `late`: no time.
-    """
-
-    status: Literal["unsat", "sat", "unknown", "late"]
-    core: frozenset[str]
-    reason: str
-    seconds: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,16 +181,17 @@ class Prover:
         return IntegerOrder(self._theory.symbols, self._theory.total, self._theory.members)
 
     @cached_property
-    def _without_maps(self) -> Prover | None:
-        """A prover for what does not depend on maps, if maps are all that is not first-order."""
+    def _without_maps(self) -> tuple[FirstOrder, Prover] | None:
+        """What proves without the laws of maps, if maps are all that is not first-order."""
         theory, maps = self._theory, self._collections and not self._collections.has_lists
         if not maps or any(INT in (*s.arguments, s.result) for s in theory.symbols):
             return None
-        axioms, properties = (
-            tuple(h for h in some if is_first_order(h.formula))
-            for some in (theory.axioms, theory.properties)
-        )
-        return Prover(replace(theory, axioms=axioms, properties=properties, sorts=()), self._seed)
+        part = FirstOrder(self._collections, theory.symbols, theory.properties)
+        axioms, given = (tuple(map(part.hypothesis, h)) for h in (theory.axioms, theory.properties))
+        return part, self._over(Theory(axioms, given, part.symbols, theory.total, theory.members))
+
+    def _over(self, theory: Theory) -> Prover:
+        return Prover(theory, self._seed)
 
     def prove(
         self, task: Task, effort: Effort, near: Iterable[frozenset[str]], deadline: float
@@ -232,8 +201,8 @@ class Prover:
         `near` are cores of earlier proofs of the same formulas, possibly with other hypotheses.
         """
         start = time.monotonic()
-        if (simpler := self._without_maps) is not None:
-            found = simpler.prove(first_order_part(task), effort, near := tuple(near), deadline)
+        if self._without_maps and (part := self._without_maps[0].task(task)):
+            found = self._without_maps[1].prove(part, effort, near := tuple(near), deadline)
             if found.status == "unsat":
                 return found
         status: Literal["sat", "unknown"] = "unknown"
@@ -292,12 +261,6 @@ class Prover:
     ) -> Iterator[_Attempt]:
         """Yield the attempts for lists; for maps alone those for integers, which need few laws."""
         attempts = self._attempts_with_integers(task, effort, near)
-        if not self._collections.has_lists:
-            for attempt in attempts:
-                yield attempt
-                if attempt.further or (attempt.form and attempt.totality and effort == "glance"):
-                    yield replace(attempt, laws=Strength.EXTENSIONAL)
-            return
         self._lemmas.clear()
         everything = self._hypotheses(task)
         universal = tuple(
@@ -307,6 +270,15 @@ class Prover:
         )
         others = {h.digest for h in self._theory.properties if h.name != task.obligation.name}
         own = tuple(h for h in universal if h.digest not in others or len(h.symbols) == 1)
+        if not self._collections.has_lists:
+            if self._without_maps and not effort.startswith("on to"):
+                for some in (own, self._near(task, universal)):
+                    yield _Attempt(some, False, False, _MATCHING, self._seed, "forward")
+            for attempt in attempts:
+                yield attempt
+                if attempt.further or (attempt.form and attempt.totality and effort == "glance"):
+                    yield replace(attempt, laws=Strength.EXTENSIONAL)
+            return
         # Hypotheses with witnesses feed each other, and a proof needs few of them.
         rest = [h for h in everything if h not in universal]
         rest.sort(key=lambda h: -len(h.symbols & task.symbols))
@@ -414,7 +386,10 @@ class Prover:
                 )
             first = self._worked.get(_action(task), 0) % len(self._quick)
             yield self._quick[first]
-            yield from (attempt for attempt in self._quick if attempt is not self._quick[first])
+            others = [attempt for attempt in self._quick if attempt is not self._quick[first]]
+            yield from others[:1]
+            yield from self._one_at_a_time(task, everything)
+            yield from others[1:]
             yield _Attempt(everything, True, True, WORK, seed + 1, horizon=HORIZON)
         if effort == "glance":
             return
@@ -452,6 +427,21 @@ class Prover:
             if not whole:
                 yield _Attempt(everything, True, False, budget, seed)
             yield _Attempt(everything, True, True, budget, seed)
+
+    def _one_at_a_time(self, task: Task, everything: tuple[Hypothesis, ...]) -> Iterator[_Attempt]:
+        """Yield matching with one of the properties that have witnesses, if there are many."""
+        rest = [h for h in self._theory.properties if self._alternations[h.digest]]
+        if not task.inductive or len(rest) < _CROWD:
+            return
+        universal = tuple(h for h in everything if h not in rest)
+        goal = symbols_of(task.formulas[-1]) if task.formulas else frozenset()
+
+        def distance(h: Hypothesis) -> tuple[bool, float]:
+            spoken = [(s in goal) + (s in task.symbols) for s in h.symbols if s.mutable]
+            return h.name != task.obligation.name, -sum(spoken) / max(1, len(spoken))
+
+        for one in sorted(rest, key=distance)[:_CROWD]:
+            yield _Attempt((*universal, one), False, False, 2 * _GLANCE, self._seed, "both ways")
 
     def _attempts_with_integers(
         self, task: Task, effort: Effort, near: Iterable[frozenset[str]]

@@ -1,0 +1,45 @@
+"""What a prover is given for all obligations of a model, and what it returns for each."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Literal
+
+from accordant.model.sorts import DeclaredSort
+from accordant.model.term import Element, Sort, Symbol
+from accordant.prove.obligations import Hypothesis, Obligations
+
+
+@dataclass(frozen=True, slots=True)
+class Theory:
+    """What all obligations of one model have in common."""
+
+    axioms: tuple[Hypothesis, ...]
+    properties: tuple[Hypothesis, ...]
+    symbols: tuple[Symbol, ...]
+    total: tuple[Symbol, ...]
+    members: Mapping[Sort, tuple[Element, ...]]
+    sorts: tuple[DeclaredSort, ...] = ()
+
+    @staticmethod
+    def of(work: Obligations) -> Theory:
+        """Return the theory of some obligations."""
+        model = work.model
+        return Theory(
+            work.axioms, work.properties, model.symbols, work.total, work.members, model.sorts
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """What came of one task.
+
+    `unsat`: proved, from the hypotheses with the digests `core`. `sat`: with all hypotheses
+    the solver found a state. `unknown`: it gave up; `reason` in its words. `late`: no time.
+    """
+
+    status: Literal["unsat", "sat", "unknown", "late"]
+    core: frozenset[str]
+    reason: str
+    seconds: float
