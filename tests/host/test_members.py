@@ -46,7 +46,7 @@ class Site:
     def __init__(self, directory: Path, module: Any) -> None:
         self.directory, self.module = directory, module
         self.ports: dict[str, int] = {}
-        self.hosts: dict[str, Host] = {}
+        self.hosts: dict[str, Any] = {}
         self.tls = ""
 
     def file(self, owner: str, names: str, extra: str = "") -> Path:
