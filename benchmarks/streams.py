@@ -208,7 +208,7 @@ class Run:
         stream, output = self.stream, effect.output
         if type(output).__name__ != stream.answer or stream.at not in (None, node):
             return
-        item = getattr(output, stream.key) if stream.key else next(iter(self.open), None)
+        item = getattr(output, stream.key) if stream.key else next(iter(self.open), "")
         self.open.pop(item, None)
         if "Keep" in self.module.REQUESTS and output.index % SNAPSHOT_EVERY == 0:
             self.later(0, node, "request", self.module.REQUESTS["Keep"](output.index, "state"))
