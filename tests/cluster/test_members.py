@@ -23,6 +23,7 @@ async def leader(cluster: Cluster) -> str:
     return next(m.id for m in await cluster.membership() if m.state == "leader")
 
 
+@pytest.mark.slow
 def test_all_founders_are_retired_under_load_and_a_lost_disk_is_then_rebuilt(
     tmp_path: Path,
 ) -> None:
@@ -102,4 +103,5 @@ def test_torture_changes_members_and_cuts_one_way(tmp_path: Path) -> None:
     result, operations = asyncio.run(torture(locate("raft"), tmp_path, options))
     judge_history(result, operations, options.bounds)
     assert result.outcome == "right"
-    assert result.faults["members"] and result.faults["one-way"]
+    assert result.faults["members"]
+    assert result.faults["one-way"]

@@ -28,7 +28,6 @@ from accordant_runtime.wire.frames import (
     frame,
 )
 from accordant_runtime.wire.hello import (
-    FORMAT,
     NEWEST,
     OLDER,
     Hello,
