@@ -144,7 +144,7 @@ def test_what_is_explained_is_in_the_specs() -> None:
     assert all(known.values())
     names = {
         f"{path.stem}: {one.name}"
-        for path in SPECS.glob("*.accord")
+        for path in SPECS.rglob("*.accord")
         if any(key.startswith(f"{path.stem}: ") for key in known)
         for one in mutations(tree_of(path)[1])
     }
