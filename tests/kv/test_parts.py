@@ -106,6 +106,18 @@ def test_a_state_in_files_is_the_state(tmp_path: Path) -> None:
     run(body())
 
 
+def test_a_few_large_values_are_split_into_files_too(tmp_path: Path) -> None:
+    async def body() -> None:
+        kept = Kept(tmp_path)
+        kept.apply(*([b"SET", b"%d" % key, b"v" * 100_000] for key in range(8)))
+        state = await kept.next_state()
+        assert len(files_of(state)) == 8
+        again = await loaded(state, kept.files)
+        assert b"".join(write(again)) == b"".join(write(kept.machine))
+
+    run(body())
+
+
 def test_another_node_gets_what_it_lacks(tmp_path: Path) -> None:
     async def body() -> None:
         one, other = Kept(tmp_path / "one"), Kept(tmp_path / "other")

@@ -107,8 +107,10 @@ def pieces_of(frozen: Frozen) -> Iterator[bytes]:
     part = frozen.take()
     end = (part.database + 1) * BUCKETS
     frozen.skip_empty()
-    while frozen.next < end and len(part.keys) < _PIECE_KEYS // 2:
+    size = sum(map(len, part.values))
+    while frozen.next < end and len(part.keys) < _PIECE_KEYS // 2 and size < _PIECE_BYTES:
         more = frozen.take()
+        size += sum(map(len, more.values))
         part.keys.extend(more.keys)
         part.values.extend(more.values)
         part.versions.extend(more.versions)
