@@ -57,7 +57,7 @@ def refusal(module: Module, role: str) -> str:
 def reconfigurable(module: Module) -> bool:
     """Whether a module has the requests and variables of Raft's membership changes."""
     requests, variables = {"AddLearner", "Promote", "Remove", "Transfer"}, {"voters", "learners"}
-    variables |= {"term", "leads", "adopters"}
+    variables |= {"term", "leads", "adopters", "base", "matched", "responsive"}
     return requests <= module.REQUESTS.keys() and all(
         variables <= role.VARIABLES.keys() for role in module.ROLES.values()
     )

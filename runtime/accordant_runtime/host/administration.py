@@ -2,8 +2,8 @@
 
 Each operation is a goal. It looks at the cluster, asks for the next step, and looks again until the
 goal is reached, so it survives elections and can be repeated after an interruption. Raft's safety
-does not depend on any of this. Its availability does: no step is taken after which the reachable
-voters would not be a majority.
+does not depend on any of this. Its availability does: no step is taken after which the voters that
+answer the leader and need no snapshot would not be a majority.
 """
 
 from __future__ import annotations
@@ -154,7 +154,7 @@ class Administration:
             return
         if node not in raft.learners:
             raise MembershipError(f"{node} is not a learner; use `accordant members add {node}`")
-        if node not in raft.adopters or node not in _reached(leader):
+        if node not in raft.adopters or node not in _current(leader, raft):
             raise _Waiting(f"{node} has not caught up with the leader")
         await self._request(leader, "Promote", node)
 
@@ -170,12 +170,16 @@ class Administration:
             rest, others = raft.voters - {node}, [leader]
             if not rest:
                 raise MembershipError(f"{node} is the only voter; add another one first")
-            if not _is_majority(_reached(leader), rest):
-                down = ", ".join(sorted(rest - _reached(leader)))
-                raise _Waiting(f"without {node} no majority is reachable; first remove {down}")
+            current = _current(leader, raft)
+            if not _is_majority(current, rest):
+                if late := (rest - current) & _reached(leader):
+                    why = f"the leader is waiting for {', '.join(sorted(late))} to catch up"
+                else:
+                    why = f"first remove {', '.join(sorted(rest - current))}"
+                raise _Waiting(f"without {node} no majority is reachable; {why}")
             if node == leader.directory.node and node in raft.voters:
-                heirs = rest & raft.adopters & leader.connected
-                await self._request(leader, "Transfer", max(heirs or rest))
+                heir = max(rest & current, key=lambda id: (id in raft.adopters, raft.matched[id]))
+                await self._request(leader, "Transfer", heir)
             if node in raft.voters | raft.learners:
                 await self._request(leader, "Remove", node)
         elif not entry.removed and sum(not e.removed for e in self._entries.values()) == 1:
@@ -191,6 +195,8 @@ class Administration:
             raise MembershipError(f"{node} is not a voter")
         if node not in _reached(leader):
             raise _Waiting(f"{node} is not connected to the leader")
+        if node not in _current(leader, raft):
+            raise _Waiting(f"{node} has not caught up with the leader")
         if node != leader.directory.node:
             await self._request(leader, "Transfer", node)
 
@@ -315,6 +321,11 @@ def _leader(views: Mapping[NodeId, View]) -> View | None:
 
 def _reached(view: View) -> frozenset[NodeId]:
     return view.connected | {view.directory.node}
+
+
+def _current(leader: View, raft: Raft) -> frozenset[NodeId]:
+    """Return the nodes that can help to commit. A connection may outlast its host."""
+    return _reached(leader) & {id for id, index in raft.matched.items() if index >= raft.base}
 
 
 def _is_majority(nodes: Collection[NodeId], voters: frozenset[NodeId]) -> bool:

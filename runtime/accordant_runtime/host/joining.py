@@ -40,13 +40,19 @@ _ANSWER_SECONDS: Final = 2.0
 
 
 class Raft(msgspec.Struct, frozen=True):
-    """Raft's configuration at one node; `adopters` have it, as far as a leader knows."""
+    """Raft's configuration at one node; `adopters` have it, as far as a leader knows.
+
+    `matched` has the nodes that have just answered a leader, with how much of its log each has.
+    One that has less than `base` needs the snapshot.
+    """
 
     term: int
     leads: NodeId | None
     voters: frozenset[NodeId]
     learners: frozenset[NodeId]
     adopters: frozenset[NodeId]
+    base: int
+    matched: dict[NodeId, int]
 
 
 class View(msgspec.Struct, frozen=True):

@@ -22,8 +22,9 @@ async def view(call: Call) -> Any:
     module, code, directory = host.module, host.code, members.directory
     if reconfigurable(module):
         term = getattr(code.term, "number", code.term)
-        sets = map(frozenset, (code.voters, code.learners, code.adopters))
-        raft = Raft(term, code.leads, *sets)
+        voters, learners, adopters = map(frozenset, (code.voters, code.learners, code.adopters))
+        matched = {id: code.matched.get(id, 0) for id in (*code.responsive, host.id)}
+        raft = Raft(term, code.leads, voters, learners, adopters, code.base, matched)
     found = View(
         directory,
         module.SPEC_SHA256,
