@@ -133,7 +133,8 @@ class NodeProcess:
         on_purpose = self._ended_on_purpose  # and not only since the line broke: it was dying then
         self.exit_code = await process.wait()
         on_purpose = on_purpose and self.exit_code <= 0  # a node that has failed says so
-        on_purpose = on_purpose or (self.leaving and self.exit_code == _REFUSED)
+        # A removed node may be exiting by itself just when it is stopped.
+        on_purpose = on_purpose or (self.leaving and self.exit_code in (_REFUSED, -signal.SIGTERM))
         writer.close()
         with suppress(ConnectionError):
             await writer.wait_closed()
