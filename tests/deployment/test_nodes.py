@@ -320,6 +320,36 @@ async def test_a_third_version_minds_the_first(nodes: Mixed, ledger: Any) -> Non
 
 
 @mixed
+async def test_a_chain_covers_no_skipped_version_or_rollback(nodes: Mixed, ledger: Any) -> None:
+    text = edited(LEDGER_2, ("marks += 1", "marks += 3"))
+    third = build(ledger.directory, "chained", text, "new", covers=(ledger.old.SPEC_SHA256,))
+    await nodes.run_as(ledger.old, "n1")
+    await nodes["n1"].stop()
+    with pytest.raises(StorageError, match="cannot skip a version"):
+        migrate(third, "n1", nodes.config, nodes.directory / "n1", logger=None)
+    await nodes.run_as(ledger.new, "n1")
+    await nodes["n1"].stop()
+    nodes.roll_back(ledger.new, "n1")
+    await nodes.run_as(ledger.new, "n1")
+    await nodes.run_as(third, "n1")
+    (line,) = nodes.logged("the proof of this upgrade does not cover the data's earlier rollback")
+    assert line["versions"] == [ledger.new.SPEC_SHA256]
+
+
+def test_a_version_with_another_role_runs_only_a_new_cluster(tmp_path: Path, ledger: Any) -> None:
+    text = LEDGER + "\nrole Audit:\n    durable rung: bool\n    on request Wait: rung := true\n"
+    audited = build(ledger.directory, "audited", text, "old")
+    before = Mixed(ledger.old, {"Node": 2}, tmp_path)
+    before.run(lambda: before.start("n1"))
+    nodes = Mixed(audited, {"Node": 2, "Audit": 1}, tmp_path)
+    nodes.run(lambda: nodes.start("n2"))
+    with pytest.raises(StorageError, match="cannot gain or lose a role"):
+        migrate(audited, "n1", nodes.config, tmp_path / "n1", logger=None)
+    with pytest.raises(StorageError, match="cannot gain or lose a role"):
+        migrate(ledger.old, "n2", before.config, tmp_path / "n2", logger=None)
+
+
+@mixed
 async def test_an_upgrade_from_the_same_hash_converts_nothing(nodes: Mixed, ledger: Any) -> None:
     slower = build(ledger.directory, "slower", edited(LEDGER, ("60000", "70000")), "old")
     await nodes.run_as(ledger.old, "n1", "n2")

@@ -55,6 +55,7 @@ def build(
     *earlier: str,
     proved: Literal["rolling", "stop"] | None = "rolling",
     rollback: bool = False,
+    covers: tuple[str, ...] = (),
 ) -> Any:
     """Write and load `name.py`; `earlier` are the names of the versions that it upgrades from."""
     spec = directory / f"{name}.accord"
@@ -62,7 +63,10 @@ def build(
     new = compile_file(spec)
     olds: Iterable[Any] = (compile_file(directory / f"{old}.accord") for old in earlier)
     reason = "" if proved == "rolling" else "a test says so"
-    table = [previous(old, new, proved=proved, reason=reason, rollback=rollback) for old in olds]
+    table = [
+        previous(old, new, proved=proved, reason=reason, rollback=rollback, earlier=covers)
+        for old in olds
+    ]
     path = spec.with_suffix(".py")
     path.write_text(emit(new.protocol, spec_path=spec.name, proved=False, upgrades=table))
     return load(path)

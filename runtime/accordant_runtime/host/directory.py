@@ -33,6 +33,7 @@ from accordant_runtime.wire.directory import Entry
 
 FILE: Final = "members"
 FORMAT: Final = 1
+SAME_ROLES: Final = "a cluster cannot gain or lose a role"
 
 
 class Directory(msgspec.Struct, frozen=True):
@@ -101,6 +102,8 @@ def misfit(module: Module, config: ClusterConfig, known: Directory) -> str | Non
             return f"{id} has the role {entry.role}, not {node.role}"
         if entry is None and node.role in fixed:
             return f"the file adds {id}, but {refusal(module, node.role)}"
+    if changed := sorted({entry.role for entry in known.entries.values()} ^ module.ROLES.keys()):
+        return f"only the module or only the data has the role {changed[0]}, and {SAME_ROLES}"
     for id, entry in known.entries.items():
         if entry.role in fixed and not entry.join and id not in config.nodes:
             return f"the file lacks {id}, but {refusal(module, entry.role)}"

@@ -98,6 +98,12 @@ def migrate(
             versions=others,
             advice="repeat `--from` for each version that the cluster has run, oldest first",
         )
+    reverted = {e["from"] for e in past if e.get("rollback")} & (covered - {module.SPEC_SHA256})
+    if upgrade.proved and reverted:
+        logger.warning(
+            "the proof of this upgrade does not cover the data's earlier rollback",
+            versions=sorted(reverted),
+        )
     return True
 
 

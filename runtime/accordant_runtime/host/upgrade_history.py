@@ -11,6 +11,7 @@ from typing import Any, Final
 from accordant_runtime.contract import NodeId
 from accordant_runtime.conversion import Unrepresentable
 from accordant_runtime.host.config import ClusterConfig, ConfigError, constants_by_node, shared_data
+from accordant_runtime.host.directory import SAME_ROLES
 from accordant_runtime.roster import fixed_roles
 from accordant_runtime.shared import shared_constants
 from accordant_runtime.types import spec_name
@@ -45,6 +46,8 @@ def earlier_config(
     in the old identity of the node `id`.
     """
     new, old, down = upgrade.new, upgrade.old, upgrade.down
+    if changed := sorted(old.ROLES.keys() ^ new.ROLES.keys()):
+        raise ConfigError(f"only one version has the role {changed[0]}, and {SAME_ROLES}")
     for node in config.everyone.values():
         if node.role in fixed_roles(old) and (node.join or node.id in config.removed):
             raise ConfigError(

@@ -109,7 +109,10 @@ class Dialects:
         for upgrade in other_versions(self._module).values():
             if upgrade.sha256 in problem or upgrade.legacy_sha256 in problem:
                 return {"advice": "the upgrade needs a full stop: stop and upgrade all other nodes"}
-        return {"advice": "build the newer module with `accordant build NEW --from OLD`"}
+        return {
+            "advice": "harmless in a rolling upgrade, if `connected` follows; otherwise build the "
+            "newer module with `accordant build NEW --from OLD`"
+        }
 
     def send(self, peer: Peer, message: Message) -> None:
         """Queue a message for a peer in its version, unless that cannot represent it."""

@@ -58,7 +58,7 @@ from accordant_runtime.storage.directory import LOCK, DirectoryLock, StorageErro
 from accordant_runtime.storage.files import Place, ValueFiles
 from accordant_runtime.storage.values import StoredValueError, ValueCodec
 from accordant_runtime.storage.voids import Voids
-from accordant_runtime.versions import upgrade_from
+from accordant_runtime.versions import other_versions, upgrade_from
 
 FORMAT: Final = 3
 DATABASE: Final = "state.sqlite"
@@ -117,6 +117,12 @@ class OtherVersion(StorageError):
     def __init__(self, directory: Path, module: Module, stored: Mapping[str, str]) -> None:
         version = stored.get("program_sha256") or stored.get("spec_sha256", "")
         remedy = _MIGRATE if upgrade_from(module, version) else _remedy(module)
+        for known in other_versions(module).values():
+            if version in known.earlier and remedy != _MIGRATE:
+                remedy = (
+                    ". A node cannot skip a version: first start it with the module of each later "
+                    f"one, up to {known.sha256[:12]}"
+                )
         super().__init__(
             f"{directory} holds the data of another version of the spec (by its hash): "
             f"{stored.get('spec_sha256')}; this one is {module.SPEC_SHA256}{remedy}"
