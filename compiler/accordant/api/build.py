@@ -128,6 +128,7 @@ def _result(
     if not check:
         status, text = "written", f"{path}: written{'' if proved else ', not proved'}\n"
         text += "".join(f"  {summary(entry)}\n" for entry in (proof.upgrades if proof else ()))
+        text += "".join(f"  note: {limit}\n" for limit in (proof.limits if proof else ()))
         text += "".join(f"{spec}:{note['line']}: note: {note['message']}\n" for note in notes)
         outcomes = []
     elif _read(path) == source:
@@ -221,6 +222,7 @@ class _Proof:
     report: Report | None
     upgrades: tuple[Previous, ...] = ()
     refusal: Diagnostic | None = None
+    limits: tuple[str, ...] = ()
 
 
 def _module(one: Compiled, target: Path, proof: _Proof) -> str:
@@ -266,6 +268,7 @@ def _proofs(
 
 def _upgrade(plan: Plan, settings: Settings, pool: Crew | None, call: Call) -> _Proof:
     from accordant.api.upgrades import check_upgrade, upgrade_result
+    from accordant.upgrade.deployment import limits
 
     checked = check_upgrade(plan, settings, pool, call, search=False)
     call.warn(Warnings.of(tuple(checked.warnings)))
@@ -290,7 +293,8 @@ def _upgrade(plan: Plan, settings: Settings, pool: Crew | None, call: Call) -> _
         rollback=checked.proves("rollback"),
         earlier=tuple(spec_hash(one.protocol) for one in plan.old[:-1]),
     )
-    return _Proof(checked.new, (entry,))
+    notes = (n for one in checked.attempts.values() if one.proved for n in limits(one.composed))
+    return _Proof(checked.new, (entry,), limits=tuple(dict.fromkeys(notes)))
 
 
 def _refusal(one: Compiled) -> Diagnostic:

@@ -22,11 +22,10 @@ class Plan:
     new: Compiled
     mode: Mode | None
 
-    def earlier(self, mode: Mode) -> tuple[Mode, ...]:
-        """Return how the earlier upgrades of a chain were taken: by a stop, if a spec says so."""
-        usual: Mode = "stop" if mode == "stop" else "rolling"
-        stops = (_declared(later, one) == "stop" for one, later in pairwise(self.old))
-        return tuple("stop" if stop else usual for stop in stops)
+    @property
+    def earlier(self) -> tuple[Mode | None, ...]:
+        """The modes that the specs declare for the earlier upgrades of a chain."""
+        return tuple(_declared(later, one) for one, later in pairwise(self.old))
 
     @property
     def arguments(self) -> str:

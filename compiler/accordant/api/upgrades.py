@@ -34,6 +34,7 @@ from accordant.report.json.verify import report_data
 from accordant.report.text.upgrade import upgrade_text
 from accordant.report.text.verify import text_report
 from accordant.upgrade import Incompatible, compose
+from accordant.upgrade.deployment import limits
 from accordant.verdict import Reachable, Report, Status
 
 if TYPE_CHECKING:
@@ -48,6 +49,7 @@ class Checked:
     """The verdicts on an upgrade. A mode is in `attempts`, or in `reasons` why it has none.
 
     `unsafe` is an earlier version with a counterexample that the new version also forbids.
+    `history` has, for each mode, notes on how it takes the earlier upgrades of a chain.
     """
 
     plan: Plan
@@ -57,6 +59,7 @@ class Checked:
     reasons: dict[Mode, tuple[str, str]] = field(default_factory=dict)
     unsafe: tuple[int, Reachable] | None = None
     warnings: dict[Diagnostic, None] = field(default_factory=dict)
+    history: dict[Mode, list[str]] = field(default_factory=dict)
     seconds: float = 0.0
 
     def verdict(self, mode: Mode) -> tuple[str, str]:
@@ -165,12 +168,28 @@ def _check(checked: Checked, settings: Settings, options: VerifyOptions, call: C
     reusable = all(p.status == "proved" for report in checked.old for p in report.properties)
     reusable &= all(map(_is_closed, (*checked.old, checked.new)))
 
+    def rolls(index: int) -> bool:
+        """Whether an earlier upgrade can have been rolled, which nodes allow only with a proof."""
+        try:
+            pair = limited(None, partial(compose, [old[index]], old[index + 1], "rolling"))
+        except Incompatible:
+            return False
+        return attempt(pair, reusable, options, seconds, call.advance).execution is None
+
+    def earlier(mode: Mode) -> Iterator[Mode]:
+        for index, declared in enumerate(plan.earlier):
+            stop = declared == "stop" or (mode == "stop" and not declared and not rolls(index))
+            if stop:
+                note = f"the upgrade to {plan.old[index + 1].source.path} counts as a full stop"
+                checked.history.setdefault(mode, []).append(note)
+            yield "stop" if stop else "rolling"
+
     def check(mode: Mode, seconds: float) -> None:
         def progress(done: int, total: int, text: str) -> None:
             call.advance(done, total, f"{mode}: {text}")
 
         try:
-            composed = limited(None, partial(compose, old, new, mode, plan.earlier(mode)))
+            composed = limited(None, partial(compose, old, new, mode, tuple(earlier(mode))))
         except Incompatible as error:
             if mode == (plan.mode or "stop"):
                 raise
@@ -245,13 +264,15 @@ def _data(checked: Checked) -> dict[str, Any]:
         }
     composed = [found.composed for found in checked.attempts.values()]
     best = [found.composed for found in checked.attempts.values() if found.proved] or composed
+    notes = [note for one in best for note in (*one.notes, *limits(one))]
+    notes += (note for one in best for note in checked.history.get(one.steps[-1].mode, ()))
     upgrade = {
         "versions": [{"label": n, "file": file, "status": status} for n, file, status in versions],
         "mode": plan.mode,
         "arguments": plan.arguments,
         "unsafe": None if checked.unsafe is None else files[checked.unsafe[0]],
         **modes,
-        "notes": list(dict.fromkeys(note for one in best for note in one.notes)),
+        "notes": list(dict.fromkeys(notes)),
         "assumptions": list(
             dict.fromkeys(
                 f"{span.source.path}:{span.line}: {span.text}"

@@ -16,6 +16,9 @@ from accordant.upgrade.translation import owner_of
 def conflicts(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible]:
     """Yield the conflicts between the old protocol, whose newest version is `last`, and the new."""
     yield from _roles(last, pairing)
+    yield from _senders(last, pairing.new, pairing.stop)
+    if not pairing.stop:
+        yield from _senders(pairing.new, last, False)
     if last is not pairing.old:
         yield from _defaults(last, pairing)
     if not pairing.stop:
@@ -58,6 +61,35 @@ def _roles(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible]:
         else:
             continue
         yield incompatible(message, role.span, None, before.span)
+
+
+def _senders(
+    sending: checked.Protocol, receiving: checked.Protocol, stop: bool
+) -> Iterator[Incompatible]:
+    """Code tests a sender's role only if its own version has several senders of the message.
+
+    Otherwise it takes the message from any node, while the model's handler takes it from one role.
+    """
+    crossing = {m.name: m for m in sending.messages if not stop or m.order != "any" or m.reliable}
+    known = {role.type for role in receiving.roles}
+    for role in receiving.roles:
+        for handler in role.handlers:
+            event = handler.event
+            if not isinstance(event, checked.MessageEvent) or event.message.name not in crossing:
+                continue
+            other = crossing[event.message.name]
+            own, foreign = (
+                {way.sender for way in one.channels if way.receiver == role.type}
+                - {event.sender.type}
+                for one in (event.message, other)
+            )
+            if not own and (unexpected := sorted(map(str, foreign & known))):
+                message = (
+                    f"this handler can't tell a `{other.name}` from {event.sender.type} from one "
+                    f"that the other version sends from {unexpected[0]}"
+                )
+                help_ = "give the message another name where its sender has changed"
+                yield incompatible(message, handler.span, help_, other.span)
 
 
 def _defaults(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible]:

@@ -292,7 +292,16 @@ class Joining:
                 *(changed(f, property=pairing.from_old.of(f.property)) for f in self._old.facts),
                 *structure.facts(),
             ),
-            tuple(dict.fromkeys((*self._old.notes, *pairing.notes, *self._unobserved(safety)))),
+            tuple(
+                dict.fromkeys(
+                    (
+                        *self._old.notes,
+                        *pairing.notes,
+                        *self._unobserved(safety),
+                        *self._rewritten(),
+                    )
+                )
+            ),
             (*self._old.warnings, *pairing.diagnostics.sorted()),
             pairing.stop and pairing.keeps_channels and not new.linearizables and len(steps) == 1,
         )
@@ -441,6 +450,18 @@ class Joining:
             (_KINDS[kind], role, name): s.name for (kind, role, name), s in old.signatures.items()
         }
         return {key: now.get((key[0], key[1], name), name) for key, name in names.items()}
+
+    def _rewritten(self) -> Iterator[str]:
+        """Say which variables of the safety properties change in a way that the views hide."""
+        for claim in self._new.protocol.properties:
+            for part in checked.walk(claim) if claim.kind == "safety" else ():
+                if isinstance(part, checked.Variable) and part.kind in ("durable", "volatile"):
+                    place = owner_of(part), part.name
+                    if place in self.programs.assigned["upgrade"] and self.pairing.pairs[place].old:
+                        yield (
+                            f"`{claim.name}` reads `{part.name}` as `on upgrade` assigns it, also "
+                            "on old nodes: it says nothing of the values before the migration"
+                        )
 
     def _unobserved(self, safety: Sequence[checked.Property]) -> Iterator[str]:
         """Say which ghosts and outputs of the safety properties the old version lacks."""
