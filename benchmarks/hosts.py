@@ -23,6 +23,8 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 HOSTS = range(1, 6)
 FOUNDERS = "s1", "s2", "s3"
@@ -81,7 +83,7 @@ class Deployment:
     def __init__(self, stack: ExitStack, network: str, root: Path) -> None:
         self.stack, self.network, self.root = stack, network, root
         self.nodes: dict[str, subprocess.Popen[bytes]] = {}
-        self.serving = FOUNDERS
+        self.serving: tuple[str, ...] = FOUNDERS
         self.acknowledged: list[tuple[str, float]] = []
 
     def command(self, line: str, node: str | None) -> list[str]:
@@ -157,7 +159,7 @@ class Deployment:
             ssl_keyfile=str(certs / "app-key.pem"),
             socket_timeout=5,
             socket_connect_timeout=5,
-            retry=None,
+            retry=Retry(NoBackoff(), 0),
             decode_responses=True,
         )
 
