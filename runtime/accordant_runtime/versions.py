@@ -193,6 +193,9 @@ class Upgrade:
 
 def upgrades(module: Module) -> Mapping[str, Upgrade]:
     """Return the versions that a module can take over from, by their `SPEC_SHA256`."""
+    table = optional_table(module, "UPGRADES")
+    if not table:
+        return {}
     if module not in _KNOWN:
         _KNOWN[module] = {
             sha256: Upgrade(
@@ -205,7 +208,7 @@ def upgrades(module: Module) -> Mapping[str, Upgrade]:
                 tuple(entry["earlier"]),
                 entry,
             )
-            for sha256, entry in (optional_table(module, "UPGRADES") or {}).items()
+            for sha256, entry in table.items()
         }
     return _KNOWN[module]
 

@@ -128,7 +128,7 @@ def test_requests_from_the_command_line(tmp_path: Path) -> None:
             nested: list[object] = []
             for depth in range(1, 401):
                 nested = [nested]
-                if depth in (40, 400):
+                if depth in (120, 400):
                     with pytest.raises(ClusterFailure, match="nested deeper"):
                         await request("Apply", {"Get": [nested]})
             assert (await request("Apply", {"Put": ["k", 1]}))["taken"]

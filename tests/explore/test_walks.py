@@ -55,7 +55,9 @@ def test_an_assertion_fails_in_the_last_step() -> None:
     assert assertion in found.trace.steps[-1].action.assertions
 
 
-@pytest.mark.parametrize("name", ["raft", "multi_paxos", "primary_backup", "shard_transfer"])
+@pytest.mark.parametrize(
+    "name", ["previous/raft_1", "multi_paxos", "primary_backup", "shard_transfer"]
+)
 def test_everything_that_can_happen_happens_to_them(name: str) -> None:
     model = model_of_file(f"{name}.accord")
     wanted = frozenset(action.name for action in model.actions if not action.skips)

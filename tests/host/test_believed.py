@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
 
+from accordant_runtime import create_data
 from accordant_runtime.host.certificates import make_authority, make_node
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig, read_config
 from accordant_runtime.host.identity import describe
@@ -74,14 +75,18 @@ def test_two_that_differ_in_a_parameter_do_not_talk_and_both_say_so(tmp_path: Pa
 
 
 def test_two_that_differ_in_the_members_do_not_talk(tmp_path: Path) -> None:
-    config, sockets = configure(HEIRS, {"Server": 3})
+    config, sockets = configure(
+        FLEXIBLE, {"Proposer": 1, "Acceptor": 3, "Learner": 1, "q1": 2, "q2": 2}
+    )
     for socket in sockets.values():
         socket.close()
-    fewer = replace(config, nodes={id: config.nodes[id] for id in ("s1", "s2")})
-    modules = dict.fromkeys(("s1", "s2"), module_path(HEIRS_SPEC))
-    with nodes(tmp_path, modules, {"s1": config, "s2": fewer}) as found:
-        told = found["s2"].logged("refused", kind="cluster")["reason"]
-        assert "its nodes of the role Server: s1 s2 s3, this node's: s1 s2" in told
+    fewer = replace(config, nodes={id: node for id, node in config.nodes.items() if id != "a3"})
+    modules = dict.fromkeys(("a1", "a2"), GENERATED / "flexible_paxos.py")
+    for id, own in (("a1", config), ("a2", fewer)):  # apart, so that neither can ask the other
+        create_data(FLEXIBLE, id, own, tmp_path / id / "data")
+    with nodes(tmp_path, modules, {"a1": config, "a2": fewer}) as found:
+        told = found["a2"].logged("refused", kind="cluster")["reason"]
+        assert "its nodes of the role Acceptor: a1 a2 a3, this node's: a1 a2" in told
 
 
 def test_two_that_differ_in_constants_of_which_something_is_assumed_do_not_talk(

@@ -1,8 +1,7 @@
 """`range` over a counter: a set of its values, in the model and in generated code."""
 
-import pytest
-
 import accordant
+import pytest
 from accordant.diagnostics import SpecError
 
 SPEC = """protocol Fill

@@ -83,7 +83,7 @@ def test_a_ghost_has_a_meaning_at_values_that_come_up_later(tmp_path: Path) -> N
 
 
 def test_most_ghosts_speak_of_known_values() -> None:
-    for spec in (PAXOS, SPECS / "raft.accord", SPECS / "lineage.accord"):
+    for spec in (PAXOS, SPECS / "previous" / "raft_1.accord", SPECS / "lineage.accord"):
         assert not swept(model_of(spec))
 
 

@@ -21,7 +21,7 @@ from hypothesis import strategies as st
 
 from tests.runtime.building import ALL_CONSTRUCTS, SPECS, model_of, module_of
 
-RAFT = SPECS / "raft.accord"
+RAFT = SPECS / "previous" / "raft_1.accord"
 KEYS = st.integers(0, 5)
 
 
@@ -120,6 +120,7 @@ def _few(monkeypatch: pytest.MonkeyPatch) -> None:
     ("spec", "changes"),
     [
         (RAFT, {}),
+        (SPECS / "raft.accord", {}),
         (ALL_CONSTRUCTS, {}),
         (SPECS / "map_reduce.accord", {}),
         # Another entry than that of the step is changed, added, or gone.

@@ -45,6 +45,11 @@ def test_the_table_agrees_with_the_annotations(spec: str) -> None:
                 node.target.attr: from_annotation(node.annotation)
                 for node in ast.walk(class_)
                 if isinstance(node, ast.AnnAssign) and isinstance(node.target, ast.Attribute)
+            } | {  # a list that is appended to is a property
+                node.name: from_annotation(node.returns)
+                for node in class_.body
+                if isinstance(node, ast.FunctionDef)
+                and "property" in map(ast.unparse, node.decorator_list)
             }
             # Constants are drawn in this order, so a seed depends on it.
             assert list(parts["constants"]) == list(module.TYPES[class_.name][1]["constants"])

@@ -207,7 +207,7 @@ def test_large_bytes_are_sent_as_they_are() -> None:
     codec, state = MessageCodec(raft, NODES), bytes(LARGE)
     for message in (
         raft.Install(raft.Term(1), 7, raft.Term(1), state),
-        raft.Append(raft.Term(1), 6, raft.Term(1), 7, raft.Term(1), state, 5),
+        raft.AppendEntries(raft.Term(1), 6, raft.Term(1), 7, raft.Term(1), {7: state}, 5),
     ):
         large = codec.encode(message)
         assert isinstance(large, Large)

@@ -125,7 +125,8 @@ class Members:
         found = {}
         for id in self.config.nodes:
             entry, listed = self.directory.entries[id], self.file.nodes.get(id)
-            both = [listed and listed.address, address_of(entry.address) if self._learns else None]
+            given = None if listed is None else listed.address
+            both = [given, address_of(entry.address) if self._learns else None]
             found[id] = tuple(dict.fromkeys(filter(None, both[::-1] if entry.moved else both)))
         found.pop(self._node.id, None)
         return found

@@ -34,11 +34,8 @@ def execution_data(model: Model, execution: Reachable, of: Composed | str) -> di
             step |= {"version": of, "place": _place(action.span) if _is_handler(action) else None}
     else:
         where = _Translation(of, roles, data).apply(actions, where)
-    claims = (
-        *model.properties,
-        *(claim for action in model.actions for claim in action.assertions),
-    )
-    span = next(claim.span for claim in claims if claim.name == execution.name)
+    spans = {claim.name: claim.span for action in model.actions for claim in action.assertions}
+    span = (spans | {claim.name: claim.span for claim in model.properties})[execution.name]
     about = {"violates": execution.name, "place": _place(span), "searched": execution.bound}
     return data | about | {"text": _text(data, where)}
 
