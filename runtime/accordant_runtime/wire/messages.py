@@ -16,7 +16,7 @@ import msgspec
 
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.integers import INPUT_BITS, show
-from accordant_runtime.large import LARGE
+from accordant_runtime.large import LARGE, large_parts
 from accordant_runtime.types import (
     ClassShape,
     ListShape,
@@ -105,7 +105,7 @@ class MessageCodec:
         except UnfitError as error:
             raise FrameError(f"a message {type(message).__name__} with {error}") from None
         for index in opaque:
-            if type(values[index]) is bytes and len(values[index]) >= LARGE:
+            if _holds_large(values[index]):
                 large = Large(kind, *_apart(values), message=message)
                 break
         else:
@@ -147,7 +147,16 @@ class MessageCodec:
             raise FrameError(f"a malformed frame of kind {kind}: {str(error)[:300]}") from None
 
 
+def _holds_large(value: Any) -> bool:
+    """Whether a field is large bytes, or the pairs of a map with such a value."""
+    if type(value) is list:
+        return any(_holds_large(pair[1]) for pair in value)
+    return type(value) is bytes and len(value) >= LARGE
+
+
 def _may_be_bytes(shape: Shape) -> bool:
+    if isinstance(shape, MapShape):
+        shape = shape.value
     return isinstance(shape.content if isinstance(shape, OptionShape) else shape, OpaqueShape)
 
 
@@ -158,6 +167,8 @@ def _apart(values: Sequence[Any]) -> Iterator[bytes]:
         if type(value) is bytes and len(value) >= LARGE:
             yield _LARGE_BYTES.pack(0xC6, len(value))
             yield value
+        elif type(value) in (list, tuple) and any(large_parts(tuple(value))):
+            yield from _apart(value)
         else:
             yield _encode(value)
 
