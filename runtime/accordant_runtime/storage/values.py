@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import dataclasses
 import enum
+from collections.abc import Sequence
 from typing import Any, Final
 
 import msgspec
@@ -46,6 +47,8 @@ class ValueCodec:
         self._files = files
         types = Types(module)
         self._integers = types.has_integers()  # counters and opaque values have 64 bits
+        # The types whose values msgspec can always encode as they are.
+        self._direct = (_PLAIN | {float}) - ({bytes, int} if self._integers else {bytes})
         classes = [
             class_
             for class_ in vars(module).values()
@@ -67,7 +70,8 @@ class ValueCodec:
     def encode(self, value: object) -> bytes:
         """Return the bytes of a value; `StoredValueError` if it is of no durable type."""
         try:
-            return self._encode(self._plain(value, self._files))
+            direct = type(value) in self._direct
+            return self._encode(value if direct else self._plain(value, self._files))
         except (ValueError, OverflowError) as error:
             raise StoredValueError(f"{show(value):.80} cannot be stored: {error}") from None
 
@@ -102,7 +106,11 @@ class ValueCodec:
         if kind in _PLAIN or kind is float:
             return value
         if kind is tuple:
-            return [self._plain(part, files) for part in value]
+            return self._parts(value, files)
+        if (name := self._names.get(kind)) is not None:
+            if not isinstance(value, tuple):
+                value = tuple([getattr(value, field.name) for field in dataclasses.fields(value)])
+            return msgspec.msgpack.Ext(_CLASS, self._encode((name, *self._parts(value, files))))
         if kind is frozenset or kind is set:
             elements = sorted(self._encode(self._plain(element, files)) for element in value)
             return msgspec.msgpack.Ext(_SET, self._encode(elements))
@@ -111,15 +119,13 @@ class ValueCodec:
             return msgspec.msgpack.Ext(_MAP, self._encode(entries))
         if isinstance(value, enum.Enum):
             return msgspec.msgpack.Ext(_ENUM, self._encode([kind.__name__, value.value]))
-        name = self._names.get(kind)
-        if name is None:
-            raise StoredValueError(f"{value!r:.80} does not have a storable type")
-        parts: Any = value
-        if not isinstance(value, tuple):
-            parts = [getattr(value, field.name) for field in dataclasses.fields(value)]
-        return msgspec.msgpack.Ext(
-            _CLASS, self._encode([name, *(self._plain(part, files) for part in parts)])
-        )
+        raise StoredValueError(f"{value!r:.80} does not have a storable type")
+
+    def _parts(self, parts: tuple[Any, ...], files: ValueFiles | None) -> Sequence[Any]:
+        """Return `_plain` of each part. Most keys and ordered values need no conversion."""
+        if self._direct.issuperset(map(type, parts)):
+            return parts
+        return [self._plain(part, files) for part in parts]
 
     def _extension(self, code: int, data: memoryview) -> Any:
         if code == _INTEGER:

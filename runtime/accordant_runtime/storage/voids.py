@@ -52,6 +52,9 @@ class Voids:
 
         `gone` are those that it makes void, `written` is how many it writes.
         """
+        if not self._left and len(gone) <= _AT_ONCE:
+            self.note = _NOTHING
+            return gone
         most = max(_AT_ONCE, 2 * written)
         deleted = [self._left.popleft() for _ in range(min(most, len(self._left)))]
         if len(gone) > max(_AT_ONCE, len(self._left) // _BACKLOG):

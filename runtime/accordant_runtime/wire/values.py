@@ -28,6 +28,7 @@ from typing import Annotated, Any, Final, Literal, TypeAlias, assert_never
 import msgspec
 
 from accordant_runtime.contract import NodeId
+from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.integers import MESSAGE_BITS, PACKED, from_bytes, to_bytes
 from accordant_runtime.types import (
     BoolShape,
@@ -44,7 +45,8 @@ from accordant_runtime.types import (
     Shape,
     TupleShape,
     UnionShape,
-    frozen_map,
+    default,
+    has_default,
 )
 
 Convert: TypeAlias = Callable[[Any], Any]
@@ -173,18 +175,31 @@ def from_wire(shape: Shape) -> Convert | None:
             item = from_wire(element)
             return None if item is None else lambda value: tuple([item(one) for one in value])
         case MapShape():
-            return partial(_unpack_map, shape, from_wire(pairs_of(shape)) or tuple)
+            return _map_from_wire(shape)
         case UnionShape(cases=cases):
             return partial(_unpack_case, [from_wire(case) for case in cases])
         case _:
             assert_never(shape)
 
 
-def _unpack_map(shape: MapShape, convert: Convert, value: Any) -> Any:
-    entries = dict(convert(value))
-    if len(entries) < len(value):
-        raise UnfitError("a map with a repeated key")
-    return frozen_map(shape, entries.items())
+def _map_from_wire(shape: MapShape) -> Convert:
+    """Return what makes a map of decoded pairs, without the entries that have the default value."""
+    convert_key, convert_value = from_wire(shape.key), from_wire(shape.value)
+    sparse = has_default(shape.value)
+    absent = default(shape.value) if sparse else None
+
+    def unpack_map(pairs: Any) -> Any:
+        entries = {}
+        for key, value in pairs:
+            converted = key if convert_key is None else convert_key(key)
+            entries[converted] = value if convert_value is None else convert_value(value)
+        if len(entries) < len(pairs):
+            raise UnfitError("a map with a repeated key")
+        if sparse and absent in entries.values():
+            entries = {key: value for key, value in entries.items() if value != absent}
+        return FrozenMap(entries)
+
+    return unpack_map
 
 
 def _unpack_case(converts: Sequence[Any], value: Any) -> Any:
