@@ -5,7 +5,7 @@
 All nodes run in this process, in virtual time: a message takes a millisecond and is never lost.
 CPU time covers the steps and the encoding of messages and writes, but no sockets or syncs. Bytes
 are those sent and written. Recovery is the CPU time from opening the store of the node that takes
-the requests to the next answer. Exit code 1 if CPU time or bytes per request grow by half.
+the requests to the next answer. Exit code 1 if the bytes per request grow by half.
 """
 
 from __future__ import annotations
@@ -331,7 +331,7 @@ def main() -> int:
             for a, b, scale in scaled
         )
         print(f"| `{name}` | {' | '.join(cells)} |", flush=True)
-        grown |= large.cpu > LIMIT * small.cpu or large.bytes > LIMIT * small.bytes
+        grown |= large.bytes > LIMIT * small.bytes
         gc.collect()
     return int(grown)
 

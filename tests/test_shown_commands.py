@@ -37,6 +37,7 @@ ARGUMENTS = {
     "nice -n -5 python -m benchmarks.kv.large": "20000 100",
     "python -m benchmarks.kv.image": "100000",
     "python -m benchmarks.kv.ratios": "--seconds 0.2 --rounds 1",
+    "python -m benchmarks.streams": "raft multi_paxos",
     "python -m benchmarks.editor": "--names 2",
     "python -m benchmarks.scaling": "--sizes 3",
     "python -m accordant": "--version",
@@ -47,7 +48,7 @@ ARGUMENTS = {
 VALUES = {
     "FILE…": "tests/infer/protocols/election.accord",
     "PATH_OF_ACCORDANT": ".",
-    "specs/*.accord": "specs/two_phase_commit.accord",
+    "mutations.py specs/paxos.accord": "mutations.py specs/two_phase_commit.accord",
 }
 """What replaces a placeholder or a long list of files."""
 
