@@ -10,12 +10,12 @@ import pytest
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.draw import Pool, drawer
 from accordant_runtime.large import LARGE
-from accordant_runtime.types import Types
+from accordant_runtime.types import IntShape, MapShape, OpaqueShape, OptionShape, Types
 from accordant_runtime.wire.count import MOST_VALUES
 from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError, FrameReader
 from accordant_runtime.wire.messages import Checker, MessageCodec
 from accordant_runtime.wire.pieces import Large
-from accordant_runtime.wire.values import UnfitError
+from accordant_runtime.wire.values import UnfitError, from_wire
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -273,3 +273,15 @@ def test_answers_are_checked_by_their_type() -> None:
     assert check.size(True, 100) == 1
     with pytest.raises(UnfitError, match="bool"):
         check.size(1, 100)
+
+
+def test_a_decoded_map_is_checked_and_has_no_default_entries() -> None:
+    convert = from_wire(MapShape(IntShape(), OptionShape(OpaqueShape("Command")), frozen=True))
+    assert convert is not None
+    found = convert(((1, b"a"), (2, None), (3, [0, "b"]), (4, 0)))
+    assert found == {1: b"a", 3: (0, "b"), 4: 0}
+    assert hash(found) == hash(convert(((4, 0), (3, [0, "b"]), (1, b"a"))))
+    with pytest.raises(UnfitError, match="repeated key"):
+        convert(((1, None), (1, b"a")))
+    with pytest.raises(UnfitError, match="not a valid opaque value"):
+        convert(((1, {}),))
