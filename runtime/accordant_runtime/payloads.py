@@ -22,6 +22,7 @@ import math
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from decimal import Decimal
+from itertools import repeat
 from types import ModuleType
 from typing import Any, Final, TypeVar
 from uuid import UUID
@@ -64,6 +65,8 @@ _MAKERS: Final[Mapping[int, Callable[[Any], Any]]] = {
     **{code: make for code, _, make in _SCALARS.values()},
 }
 _ATOMS: Final = frozenset({str, bytes, bool, type(None)})
+_BINARY: Final = (bytes, bytearray, memoryview)
+_ALWAYS_PLAIN: Final = (str, float, *_BINARY)
 _REQUIRED: Final = object()
 _C = TypeVar("_C", bound=type)
 
@@ -313,7 +316,7 @@ def pack(value: Any) -> Any:
         return value
     if kind is Hashable:
         value = value.value
-    if isinstance(value, bytes | bytearray | memoryview) and value[: len(PREFIX)] == PREFIX:
+    if isinstance(value, _BINARY) and value[: len(PREFIX)] == PREFIX:
         return PREFIX + _write(bytes(value))
     # None and NaN are left for the caller's type check to refuse.
     if value is None or _is_plain(value, _PLAIN_DEPTH):
@@ -322,13 +325,11 @@ def pack(value: Any) -> Any:
 
 
 def _is_plain(value: object, room: int) -> bool:
-    if isinstance(value, str | bytes | bytearray | memoryview):
-        return True
     if isinstance(value, int):
         return int(value) in PACKED
     if isinstance(value, tuple):
-        return room > 0 and all(_is_plain(part, room - 1) for part in value)
-    return isinstance(value, float)
+        return room > 0 and all(map(_is_plain, value, repeat(room - 1)))
+    return isinstance(value, _ALWAYS_PLAIN)
 
 
 def unpack(value: Any) -> Any:
