@@ -13,12 +13,13 @@ from accordant.model.system import Model
 
 ROOT = Path(__file__).parents[2]
 SPECS = (*sorted((ROOT / "specs").glob("*.accord")), ROOT / "tests/specs/all_constructs.accord")
+PREVIOUS = sorted((ROOT / "specs" / "previous").glob("*.accord"))
 
 
 @lru_cache
 def model_of(name: str) -> Model:
     """Return the model of a spec of the project, by the name of its file."""
-    found = next(path for path in SPECS if path.stem == name)
+    found = next(path for path in (*SPECS, *PREVIOUS) if path.stem == name)
     return compile_file(found).model
 
 
