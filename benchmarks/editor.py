@@ -136,7 +136,7 @@ async def measure(path: Path, names: int = PLACES) -> None:
 def main() -> None:
     """Measure with one spec."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").split("\n")[0])
-    parser.add_argument("spec", nargs="?", type=Path, default=ROOT / "specs" / "raft.accord")
+    parser.add_argument("spec", nargs="?", type=Path, default=ROOT / "specs/previous/raft_1.accord")
     parser.add_argument("--names", type=int, default=PLACES, help="how many names to ask about")
     options = parser.parse_args()
     if options.names < 1:
