@@ -95,10 +95,10 @@ def pysyncobj(data: str, number: int, addresses: list[str], **settings: float) -
         journalFile=f"{data}.journal", fullDumpFile=f"{data}.dump", **settings
     )
 
-    class Synced(library.SyncObj):  # type: ignore[misc]
+    class Synced(library.SyncObj):  # type: ignore[misc]  # PySyncObj is untyped
         n = 0
 
-        @library.replicated  # type: ignore[untyped-decorator]
+        @library.replicated  # type: ignore[untyped-decorator]  # the same
         def add(self, k: int) -> int:
             self.n += k
             return self.n

@@ -158,7 +158,8 @@ def _fields(class_: Any) -> dict[str, Any] | None:
     if issubclass(class_, msgspec.Struct):
         names, given = class_.__struct_fields__, class_.__struct_defaults__
         padded = (msgspec.NODEFAULT,) * (len(names) - len(given)) + given
-        return {n: _default(d, getattr(d, "factory", None)) for n, d in zip(names, padded)}  # noqa: B905
+        pairs = zip(names, padded, strict=True)
+        return {n: _default(d, getattr(d, "factory", None)) for n, d in pairs}
     if dataclasses.is_dataclass(class_):
         return {f.name: _default(f.default, f.default_factory) for f in dataclasses.fields(class_)}
     return None

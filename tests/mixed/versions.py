@@ -9,13 +9,7 @@ from accordant.api.versions import previous
 from accordant.emit import emit
 from accordant.frontend import compile_file
 
-
-def changed(text: str, *replacements: tuple[str, str]) -> str:
-    for old, new in replacements:
-        assert old in text, old
-        text = text.replace(old, new)
-    return text
-
+from tests.upgrade.verified import edited as changed
 
 ORDERS = """\
 protocol Orders

@@ -234,3 +234,30 @@ def test_an_edited_bundled_protocol_rolls(name: str, before: str, after: str) ->
     text = (ROOT / "specs" / f"{name}.accord").read_text("utf-8")
     result = check(text, edited(text, (before, after)), infer=False)
     assert modes(result) == ["proved"] * 3
+
+
+METER = """protocol Parking
+request Pay
+role Meter:
+    durable minutes: int
+    on request Pay: minutes += 1
+safety never_negative: forall m: Meter: m.minutes >= 0
+"""
+
+
+def in_seconds(*migrations: str) -> str:
+    lines = "".join(f"    {line}\n" for line in migrations)
+    return edited(METER, ("minutes", "seconds"), ("+= 1\n", f"+= 60\n{lines}"))
+
+
+@pytest.mark.parametrize("read", ["minutes", "old.minutes"])
+def test_a_migration_that_omits_old_gets_advice(read: str) -> None:
+    with pytest.raises(SpecError, match=r"as `old\(NAME\)`"):
+        check(METER, in_seconds(f"on upgrade: seconds := 60 * {read}"))
+
+
+@pytest.mark.parametrize("back", [(), ("on rollback: minutes := old(seconds) // 60",)])
+def test_a_rollback_that_loses_data_is_noted(back: tuple[str, ...]) -> None:
+    result = check(METER, in_seconds("on upgrade: seconds := 60 * old(minutes)", *back))
+    notes = result.data["upgrade"]["notes"]
+    assert any("rolling back resets `minutes`" in note for note in notes) == (not back)

@@ -62,7 +62,7 @@ class Programs:
             self.read[direction].update(_read(body))
         pairing.pair_variables(self.assigned["upgrade"], self.assigned["rollback"])
         errors.raise_errors()
-        self._warn_of_losses()
+        self._warn_of_losses(rollback)
         self.written = {key: self._resolved(*key, body) for key, body in blocks.items()}
 
     def _applies(self, written: tree.Migration, direction: Direction, rollback: bool) -> bool:
@@ -96,12 +96,18 @@ class Programs:
             return terms.mapped(new.of(body), rule)
         return terms.mapped(old.block(role, self._embed.of(body)), rule)
 
-    def _warn_of_losses(self) -> None:
+    def _warn_of_losses(self, rollback: bool) -> None:
         pairing, roles = self._pairing, {role.type.name for role in self._pairing.new.roles}
         for place, pair in pairing.pairs.items():
             (role, name), before = place, self._before.get(place)
             if pair.old is None or before is None or role not in roles or pair.kept:
                 continue
+            gone = before.kind == "durable" and pair.new is None
+            if rollback and gone and place not in self.assigned["rollback"]:
+                pairing.notes += (
+                    f"rolling back resets `{name}` of {role} to its initial value; "
+                    "to keep its data, assign it in `on rollback:`",
+                )
             dropped = before.kind == "durable" and place not in self.read["upgrade"]
             if dropped and place not in self.assigned["upgrade"]:
                 what = "state" if name == "state" else f"variable `{name}`"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from dataclasses import replace as changed
 from itertools import count
 
 from msgspec.structs import replace
@@ -97,7 +98,14 @@ def migration(
         check_extremes(None, body, errors)
         body = resolve_loops(body, code.scope, errors)
         check_handler_counting(None, body, errors)
-    diagnostics.items += errors.items
+    others = {"old", *earlier.variables.get(name, ())}
+    advice = "read a variable of the version that the node leaves as `old(NAME)`"
+    diagnostics.items += (
+        changed(one, help=advice)
+        if one.code is Code.UNKNOWN_NAME and one.span.text in others
+        else one
+        for one in errors.items
+    )
     return body
 
 

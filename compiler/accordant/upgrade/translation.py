@@ -63,7 +63,7 @@ class Translation:
             if not isinstance(node, Struct):
                 return node
             if type(node).__module__ == types.__name__:
-                return node if self.extension is None else self.extension.image(node)  # type: ignore[arg-type]
+                return node if self.extension is None else self.extension.image(node)  # type: ignore[arg-type]  # its module tells its kind
             if id(node) not in done:
                 done[id(node)] = self._declared(node) or self._rule(
                     node,

@@ -76,7 +76,7 @@ def _reading(
         if not isinstance(node, Struct) or type(node).__module__ != checked.__name__:
             return node
         if id(node) not in done:
-            base, keys = _split(node)  # type: ignore[arg-type]
+            base, keys = _split(node)  # type: ignore[arg-type]  # its module tells its kind
             if isinstance(base, checked.Observed):
                 base, keys = parts(base), list(map(visit, keys))
                 done[id(node)] = after(read(base, keys) or terms.looked_up(base, keys))
@@ -84,7 +84,7 @@ def _reading(
                 done[id(node)] = after(parts(node))
         return done[id(node)]
 
-    return visit(root)  # type: ignore[no-any-return]
+    return visit(root)  # type: ignore[no-any-return]  # it keeps the kind of node
 
 
 class _Reader:

@@ -23,7 +23,7 @@ TIME: Final[ContextVar[int]] = ContextVar("time")
 
 def read(method: _F) -> _F:
     """Mark a method that changes nothing. Its calls are linearizable, and bypass the log."""
-    method.__replicated_read__ = True  # type: ignore[attr-defined]
+    method.__replicated_read__ = True  # type: ignore[attr-defined]  # a marker
     return method
 
 
@@ -37,7 +37,7 @@ def version(number: int, *, previous: Callable[[], object] | None = None) -> Cal
         raise ClassError(f"a version is a positive integer, not {number!r}")
 
     def mark(class_: _C) -> _C:
-        class_.__replicated_version__ = number, previous  # type: ignore[attr-defined]
+        class_.__replicated_version__ = number, previous  # type: ignore[attr-defined]  # a marker
         return class_
 
     return mark

@@ -108,7 +108,7 @@ class Keeper(Generic[M]):
                 self._writing = None
 
     def restored(self, state: bytes) -> None:
-        """Note that the node goes on from an image; one of what it had before is of no use."""
+        """Note that the node has restored a snapshot, which makes its earlier one obsolete."""
         self.stop()
         self._log = self._entries = 0
         self._kept = state

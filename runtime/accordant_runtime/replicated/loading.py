@@ -1,4 +1,4 @@
-"""Takes a state back from its image, while the node goes on; what comes meanwhile waits."""
+"""Loads a snapshot while the node keeps running. Later entries wait until it is loaded."""
 
 from __future__ import annotations
 

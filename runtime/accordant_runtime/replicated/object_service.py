@@ -288,7 +288,7 @@ class ObjectService(Service[ObjectMachine]):
         self._ticking = self.loop.call_later(TICK, self._tick)
         self._tell()
         self._judge()
-        if self._compact_from > self.node.code.base:  # type: ignore[attr-defined]
+        if self._compact_from > self.node.code.base:  # type: ignore[attr-defined]  # Raft's
             self.replica.relieve()  # so that no node needs the entries before it again
         if self.ended is None and not self._proposing and (command := self._due()):
             self._proposing = True

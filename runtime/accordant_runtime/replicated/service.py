@@ -420,7 +420,7 @@ class Service(ABC, Generic[M]):
         self._sent(read, leader)
 
     def _leader(self) -> str | None:
-        leader: str | None = self.node.code.leads  # type: ignore[attr-defined]
+        leader: str | None = self.node.code.leads  # type: ignore[attr-defined]  # Raft's
         return leader
 
     def _sent(self, waiting: Waiting, leader: str) -> None:

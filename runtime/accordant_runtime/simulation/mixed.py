@@ -390,7 +390,7 @@ def _role(mixture: Mixture, plain: Any) -> type:
         for name in plain.VARIABLES.values()
     }
     for index, change in enumerate(mixture.changes):
-        flag = property(lambda self, index=index: self._index > index)  # type: ignore[misc]
+        flag = property(lambda self, index=index: self._index > index)  # type: ignore[misc]  # the default binds it
         members[plain.VARIABLES[change.flag]] = flag
     members |= {"ROLE": plain.ROLE, "VARIABLES": plain.VARIABLES, "_mixture": mixture}
     return type(plain.__name__, (MixedNode,), members)
