@@ -159,9 +159,15 @@ class Reachable(Struct, frozen=True):
 
 
 class NotReached(Struct, frozen=True):
-    """The bounded search found no violation; `bound` says in words how far it looked."""
+    """The bounded search found no violation; `bound` says in words how far it looked.
+
+    `complete`: the instances whose states were all checked, and which are large enough to violate
+    the claim. `partial`: those of which only some states were. Both are in the order of the search.
+    """
 
     bound: str
+    complete: tuple[Explored, ...] = ()
+    partial: tuple[Skipped, ...] = ()
 
 
 class Finding(Struct, frozen=True):
