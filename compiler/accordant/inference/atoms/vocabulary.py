@@ -28,7 +28,6 @@ from accordant.inference.atoms.atom import (
     asks_for,
     growing,
     in_turn,
-    liars,
     rows,
     variables,
 )
@@ -38,6 +37,7 @@ from accordant.inference.atoms.quorum_reports import of_reports
 from accordant.inference.atoms.quorums import of_quorums
 from accordant.inference.atoms.set_quorums import of_set_quorums
 from accordant.inference.atoms.variants import of_variants
+from accordant.inference.atoms.witnesses import of_witnesses, unguarded_liars
 from accordant.inference.keys import keys
 from accordant.inference.pending import has_position
 from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
@@ -125,8 +125,9 @@ def vocabulary(model: Model) -> tuple[Word, ...]:
         *of_quorums(model, simple),
         *of_set_quorums(model, simple),
         *of_reports(model, simple),
+        *of_witnesses(model),
     ):
-        if has_position(model, word.formals) or not liars(model, word.term) <= {*word.formals}:
+        if has_position(model, word.formals) or unguarded_liars(model, word.term) - {*word.formals}:
             continue
         if any(variable.sort in alone for variable in bound_variables(word.term)):
             continue
