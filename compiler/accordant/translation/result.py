@@ -1,0 +1,61 @@
+"""The results of translation validation, as plain data."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final, Literal, TypeAlias
+
+Status: TypeAlias = Literal["validated", "undecided", "unsupported", "differs"]
+"""`undecided`: neither proved nor refuted. `unsupported`: outside the subset of Python."""
+
+_SEVERITY: Final[tuple[Status, ...]] = ("validated", "undecided", "unsupported", "differs")
+
+
+@dataclass(frozen=True, slots=True)
+class Difference:
+    """An input on which the code was run and did not take the model's step.
+
+    `setting` and `state` are names with values in Python syntax: the node's id, its cluster and
+    its constants, and its variables before the step. `code` and `model` are the lines of the two
+    results.
+    """
+
+    setting: tuple[tuple[str, str], ...]
+    state: tuple[tuple[str, str], ...]
+    event: str
+    code: tuple[str, ...]
+    model: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Check:
+    """The verdict on one part of a module.
+
+    `name` is a handler of the model, such as `on_prepare`, or `dispatch` (the events that no
+    handler takes), `initial state` or `recovery`. `role` is empty for the module as a whole.
+    `line` is a line of the module. Only `differs` has a `difference`.
+    """
+
+    role: str
+    name: str
+    status: Status
+    reason: str = ""
+    line: int | None = None
+    difference: Difference | None = None
+
+    @property
+    def title(self) -> str:
+        """The part's name with its role."""
+        return f"{self.role}.{self.name}" if self.role else self.name
+
+
+@dataclass(frozen=True, slots=True)
+class Validation:
+    """The verdicts on all parts of a module."""
+
+    checks: tuple[Check, ...]
+
+    @property
+    def status(self) -> Status:
+        """The worst verdict."""
+        return max((c.status for c in self.checks), key=_SEVERITY.index, default="validated")
