@@ -6,10 +6,11 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
+from accordant.diagnostics import Span
 from accordant.lower.assignments import Loop
 from accordant.lower.values import Columns, Names, OptionValue, SetValue, SymbolicValue, flatten
 from accordant.model.substitute import exists_conjunction
-from accordant.model.system import Effect, EffectKind, Elements, TimerLayout, Update
+from accordant.model.system import Branch, Effect, EffectKind, Elements, TimerLayout, Update
 from accordant.model.term import Apply, Sort, Term, Var, conjunction, disjunction, equal, negation
 
 
@@ -20,6 +21,7 @@ class Effects:
         self._node = node
         self._names = names
         self._found: list[tuple[Effect, Sequence[SymbolicValue]]] = []
+        self.branches: list[Branch] = []
 
     def add(
         self,
@@ -39,6 +41,11 @@ class Effects:
         effect = Effect(kind, name, rounds, condition, (), receiver, loop.iterations)
         self._found.append((effect, arguments))
         return self._found[-1][0]
+
+    def branch(self, span: Span, outcome: bool, path: Term, loop: Loop) -> None:
+        """Note that the condition at `span` has this outcome in the rounds where `path` holds."""
+        condition = conjunction((loop.condition, path))
+        self.branches.append(Branch(outcome, tuple(loop.variables), condition, span))
 
     def lowered(self) -> Iterator[Effect]:
         """Yield the effects, as the model has them."""

@@ -180,6 +180,10 @@ class HandlerScope(StepScope):
         self._oblige()
         limit_size(condition, branches[0].condition.span)
         condition = self.sharing.term(condition, "condition")
+        if self.executes and has_code(branches, otherwise):
+            for outcome, holds in ((True, condition), (False, negation(condition))):
+                taken_if = conjunction((path, holds))
+                self.effects.branch(branches[0].condition.span, outcome, taken_if, Loop())
         start, written, earlier = dict(self.now), len(self._writes), self.obligations.names
         self.run(branches[0].body, conjunction((path, condition)))
         taken = dict(self.now)
@@ -378,6 +382,10 @@ class HandlerScope(StepScope):
                         self._round_body(branch.body, inner, taken, path, effects)
                         failed = exists_conjunction(inner.variables[len(loop.variables) :], [holds])
                         before = conjunction((before, negation(failed)))
+                        if has_code(branches[number:], otherwise):
+                            at, note = branch.condition.span, self.effects.branch
+                            note(at, True, conjunction((path, taken)), inner)
+                            note(at, False, conjunction((path, before)), loop)
                     self._round_body(otherwise, loop, before, path, effects)
                 case checked.Let():
                     self._let(statement)

@@ -278,6 +278,7 @@ def _lowered(
         arming=tuple(scope.effects.arming(_timers(storage, role), fired)),
         restarts=tuple(scope.effects.restarts(_timers(storage, role))),
         effects=tuple(scope.effects.lowered()),
+        branches=tuple(scope.effects.branches),
     )
     if handler.when == "restart":
         disarmed = tuple(_disarmed(timer, node) for timer in _timers(storage, role))

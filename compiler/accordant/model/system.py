@@ -254,6 +254,18 @@ class Effect(Struct, frozen=True):
     loops: tuple[Iteration, ...] = ()
 
 
+class Branch(Placed, frozen=True):
+    """One outcome of the `if` or `elif` condition at `span`.
+
+    A step takes it if `condition` holds for some value of `rounds`, which are as in `Effect`.
+    """
+
+    outcome: bool
+    rounds: tuple[Var, ...]
+    condition: Term
+    span: Span
+
+
 class Action(Placed, frozen=True):
     """A guarded step of one node: a handler, a crash, or what a faulty node sends.
 
@@ -268,7 +280,8 @@ class Action(Placed, frozen=True):
     `conditions` are conjuncts of the guard, each with its place in the spec. `arming` are updates
     of the symbols of `Model.timers`, which no proof is about. `restarts` say, in the same form,
     which timers lose their deadline if they are running. `effects` are in program order; unlike
-    the histories, which are sets, they say what this very step does, and how often.
+    the histories, which are sets, they say what this very step does, and how often. `branches` are
+    for measuring coverage.
 
     An action that `raises` is no step of a correct node. It is enabled where code would raise while
     it decides whether to take the event, and does nothing but assert `false`.
@@ -280,6 +293,7 @@ class Action(Placed, frozen=True):
         "arming",
         "restarts",
         "effects",
+        "branches",
     )
 
     name: str  # "Acceptor.on_prepare", "Acceptor.crash"
@@ -304,6 +318,7 @@ class Action(Placed, frozen=True):
     effects: tuple[Effect, ...] = ()
     raises: bool = False
     loses_timers: bool = False  # as a crash does
+    branches: tuple[Branch, ...] = ()
 
     @property
     def changed(self) -> frozenset[Symbol]:

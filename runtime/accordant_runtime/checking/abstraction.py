@@ -114,7 +114,7 @@ class _Plain:
 
 
 @dataclass(frozen=True, slots=True)
-class _Taken:
+class Move:
     """A step and the changes that undo it. A tick has no action, and the clocks as arguments."""
 
     action: Action | None
@@ -144,7 +144,8 @@ class Abstraction:
         model = machine.model
         self._machine = machine
         self._swept = swept
-        self._steps: list[_Taken] = []  # kept if sorts are swept
+        self.moves: list[Move] = []  # kept if `reversible`
+        self.reversible = bool(swept)
         self._model = model
         self._initial = machine.initial
         self._kinds = {declaration.sort: declaration for declaration in model.sorts}
@@ -205,8 +206,8 @@ class Abstraction:
         self, action: Action, arguments: Mapping[Var, Hashable], change: Mapping[Symbol, Change]
     ) -> None:
         """Take a step: `change` is what the action changes in the present state."""
-        if self._swept:
-            self._steps.append(_Taken(action, arguments, self.state.inverse(change)))
+        if self.reversible:
+            self.moves.append(Move(action, arguments, self.state.inverse(change)))
         self.state.move(change)
         if (sort := self._model.positions) is not None:  # keep some free for the next step
             used = [cast(int, arguments[v]) for v in action.fresh if v.sort == sort]
@@ -216,9 +217,16 @@ class Abstraction:
     def set_clocks(self, values: Rows) -> None:
         """Let time pass."""
         change = {clock: Change(put=put) for clock, put in values.items()}
-        if self._swept:
-            self._steps.append(_Taken(None, values, self.state.inverse(change)))
+        if self.reversible:
+            self.moves.append(Move(None, values, self.state.inverse(change)))
         self.state.move(change)
+
+    def rewind(self, kept: int) -> list[Move]:
+        """Undo all but the first `kept` moves, and return them. The carriers stay as they are."""
+        undone, self.moves = self.moves[kept:], self.moves[:kept]
+        for move in reversed(undone):
+            self.state.move(move.undo)
+        return undone
 
     # --- values --------------------------------------------------------------------------
 
@@ -488,11 +496,7 @@ class Abstraction:
             if owner not in self.members[declaration.owner.result]:
                 raise Foreign(f"{element!r} belongs to no {declaration.owner.result}")
         self._size += 1
-        steps: list[_Taken] = []
-        if sort in self._swept:
-            steps, self._steps = self._steps, []
-        for step in reversed(steps):
-            self.state.move(step.undo)
+        steps = self.rewind(0) if sort in self._swept else []
         self.state.grow(sort, element, position, owner=owner)
         self._list_quorums(sort, element)
         for symbol in self._tables:

@@ -176,7 +176,7 @@ def run_campaign(
     # What does not fit is to fail here, where it is an error of the plan.
     make_cluster(module, plan.sizes)
     if plan.model is not None:
-        _simulate(replace(plan, steps=0), module, plan.first_seed, Monitor(plan.model), False)
+        simulate_seed(replace(plan, steps=0), module, plan.first_seed, Monitor(plan.model), False)
     total = _Chunk(plan.first_seed, plan.seeds, repeat=False)
     repeated = 0
     waiting: dict[int, tuple[str, ...]] = {}
@@ -318,7 +318,7 @@ def begin(setup: _Setup) -> Callable[[_Seeds], _Chunk]:
 def _repeat(plan: Plan, module: Module, seed: int, monitor: Monitor | None) -> tuple[str, ...]:
     """Run a seed for the second time; return what it was, to be compared with the first run."""
     try:
-        return lines(module, _simulate(plan, module, seed, monitor, True))
+        return lines(module, simulate_seed(plan, module, seed, monitor, True))
     except CheckingError:
         raise
     except Exception as error:  # so did the first run, which reports it, or there is a difference
@@ -331,7 +331,10 @@ def _cluster(module: Module, sizes: tuple[tuple[str, int], ...]) -> Any:
     return make_cluster(module, dict(sizes))
 
 
-def _simulate(plan: Plan, module: Module, seed: int, monitor: Monitor | None, record: bool) -> Run:
+def simulate_seed(
+    plan: Plan, module: Module, seed: int, monitor: Monitor | None, record: bool
+) -> Run:
+    """Run one seed of a plan on `module`."""
     cluster = _cluster(cast("Any", module), tuple(plan.sizes.items()))
     codec, roles = Codec(module), nodes(module, cluster)
     constants = {id: dict(values) for id, values in plan.constants.items()}
@@ -371,7 +374,7 @@ def _run_seed(
     chunk.seeds += 1
     started = time.perf_counter()
     try:
-        run = _simulate(plan, module, seed, monitor, record)
+        run = simulate_seed(plan, module, seed, monitor, record)
     except CheckingError:
         raise
     except Exception as error:  # whatever a module raises is a finding about it
@@ -444,7 +447,7 @@ def recorded(plan: Plan, seed: int) -> Schedule | None:
     """Run a seed of a plan again and return what happened; None if the module raises an error."""
     monitor = None if plan.model is None else Monitor(plan.model, check="end")
     try:
-        return _simulate(plan, load(plan.module), seed, monitor, record=True).schedule
+        return simulate_seed(plan, load(plan.module), seed, monitor, record=True).schedule
     except CheckingError:
         raise
     except Exception:  # the module's own
@@ -470,7 +473,7 @@ def reproduce(plan: Plan, seed: int, *, max_replays: int = 2000) -> Reproduced |
     module = load(plan.module)
     monitor = None if plan.model is None else Monitor(plan.model, invariants=plan.invariants)
     try:
-        run = _simulate(plan, module, seed, monitor, record=True)
+        run = simulate_seed(plan, module, seed, monitor, record=True)
     except CheckingError:
         raise
     except Exception:  # the module's own; there is no step that could be replayed

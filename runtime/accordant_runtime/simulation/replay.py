@@ -119,7 +119,8 @@ def replay(
     a question without an answer) raises `ReplayError`, or is skipped if `skip_impossible`. With
     `adapt`, the latest message of the same kind between the two nodes takes the place of one that
     was never sent; `taken` has the steps as they were taken. A step's `now` must be what its
-    node's clock reads, except with `skip_impossible`, which corrects it.
+    node's clock reads, except with `skip_impossible`, which corrects it. An observer with a method
+    `admits(step)` can declare further steps impossible.
     """
     player = Player(module, schedule)
     taken: list[Entry] = []
@@ -134,6 +135,7 @@ def replay(
         observer.begin(module, schedule.cluster, player.code())
     stopped, failed = False, None
     volatile, missed = volatile_outputs(module), getattr(observer, "missed", None)
+    admits = getattr(observer, "admits", lambda _: True)
     latest = 0  # where the outputs of the previous step begin
     for index, step in enumerate(schedule.steps):
         if not isinstance(step, Tick):
@@ -141,6 +143,8 @@ def replay(
         reason = player.obstacle(step)
         if reason is not None and adapt and (other := player.alike(step)) is not None:
             step, reason = other, player.obstacle(other)
+        if reason is None and not isinstance(step, Tick) and not admits(step):
+            reason = "the spec does not allow this event here"
         if reason is not None:
             if not skip_impossible:
                 raise ReplayError(index, step, reason)
