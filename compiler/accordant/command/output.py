@@ -77,6 +77,7 @@ def output(options: Namespace, command: str) -> Iterator[Output]:
             finally:
                 if as_json and command != "verify" and shown.results:
                     data = [result.data for result in shown.results]
-                    bar.write(json.dumps(data if command == "build" else data[0], indent=2) + "\n")
+                    several = command in ("build", "validate")
+                    bar.write(json.dumps(data if several else data[0], indent=2) + "\n")
         if as_json and command == "verify":
             print(json.dumps([result.data for result in shown.results], indent=2))

@@ -66,14 +66,16 @@ def emit(
     proved: bool,
     model_checked: tuple[str, ...] = (),
     upgrades: Sequence[upgrades.Previous] = (),
+    validation: str = "",
 ) -> str:
     """Return the Python module for a protocol.
 
     `spec_path` is the path of the spec relative to the module's directory, with `/`; it and
     `proved` are stated in the header. So are the `linearizable` claims that were only
-    `model_checked`, and the earlier versions that the module `upgrades` from.
+    `model_checked`, the earlier versions that the module `upgrades` from, and the statement on its
+    translation `validation`.
     """
-    return ModuleWriter(protocol, spec_path, proved, model_checked, upgrades).write()
+    return ModuleWriter(protocol, spec_path, proved, model_checked, upgrades, validation).write()
 
 
 class ModuleWriter:
@@ -86,7 +88,9 @@ class ModuleWriter:
         proved: bool,
         model_checked: tuple[str, ...] = (),
         previous: Sequence[upgrades.Previous] = (),
+        validation: str = "",
     ) -> None:
+        self.validation = validation
         self.previous = previous
         self.protocol = protocol
         self.spec_path = spec_path
@@ -189,6 +193,7 @@ class ModuleWriter:
                 f"\nThe proof takes it that what the spec assumes is so: see its line {listed}."
             )
         origin += "".join(f"\n{upgrades.summary(previous)}" for previous in self.previous)
+        origin += f"\n{self.validation}" if self.validation else ""
         return docstring(f"{title}\n\n{driver.requirements(self.protocol, self.names)}{origin}")
 
     def pragmas(self, text: str) -> list[str]:

@@ -30,6 +30,7 @@ RULES: Mapping[str, str] = {
     "upgrade": "The safety properties hold while a cluster changes its version.",
     "claims": "A spec has a claim to check.",
     "module": "A generated module is up to date.",
+    "validation": "Generated code takes only the steps of its model.",
     "invariants": "The inferred invariants prove the safety properties.",
     "exploration": "Instances are explored completely.",
     "conformance": "Every step of the code conforms to the model.",

@@ -1,0 +1,127 @@
+"""Translation validation as text: the reports of `validate` and `build`, and a module's header."""
+
+from __future__ import annotations
+
+import re
+import textwrap
+from collections.abc import Iterator, Sequence
+from typing import Final, Literal
+
+from accordant.report.text.plurals import plural
+from accordant.translation.result import Check, Difference, Validation
+
+TRUSTED: Final = (
+    "the spec's translation to the model",
+    "the validator's semantics of Python",
+    "CPython",
+    "Z3",
+    "the driver",
+    "the module's library routines, tables, cluster checks and upgrade code",
+)
+"""What a validated module still relies on."""
+
+UNPROVED: Final = "Validated: NO (built with --unproved)."
+"""The statement in the header of a module that was not validated."""
+
+_WIDTH: Final = 100
+_LATE: Final = "the time limit was reached; raise it with --timeout"
+
+
+def verdict(checks: Sequence[Check]) -> Literal["validated", "differs", "unknown"]:
+    """Return the verdict on a whole module."""
+    status = Validation(tuple(checks)).status
+    return "validated" if status == "validated" else "differs" if status == "differs" else "unknown"
+
+
+def statement(checks: Sequence[Check], late: bool = False) -> str:
+    """Return the lines of a module's header. They do not say how far a `late` run came."""
+    rest = _open(checks)
+    if late:
+        return "Validated: NO (the time limit was reached)."
+    if rest and len(rest) == len(checks):
+        result = "NO (no part was decided)."
+    elif rest:
+        result = f"in part. Not validated: {', '.join(f'{c.title} ({c.status})' for c in rest)}."
+    else:
+        result = "yes. Z3 has shown that every step of this code is a step of the spec's model."
+    return f"{_fill(f'Validated: {result}')}\n{_fill(_trusted('Trusted'))}"
+
+
+def without_statement(module: str) -> str:
+    """Return the text of a module without its `statement`, which ends its docstring."""
+    return re.sub(r'(?m)^Validated: [^"]*(?="""(  # noqa: E501)?$)', "", module, count=1)
+
+
+def text_report(checks: Sequence[Check], path: str, late: bool) -> str:
+    """Return the report of `validate` on one module."""
+    lines = [f"{path}: {verdict(checks)} ({_count(checks)})"]
+    lines += (line for check in _open(checks) for line in _entry(check, path))
+    lines += [f"  note: {_LATE}"] if late else []
+    lines += [] if verdict(checks) == "differs" else [_fill(_trusted("trusted"), "  ")]
+    return "".join(f"{line}\n" for line in lines)
+
+
+def of_build(checks: Sequence[Check], path: str, late: bool) -> str:
+    """Return the lines that `build` prints under a module that it has written."""
+    lines = [f"  {'not validated' if _open(checks) else 'validated'} ({_count(checks)})"]
+    lines += (line for check in _open(checks) for line in _entry(check, path))
+    if late:
+        lines += [f"  note: {_LATE}. The header says so, and differs from that of a full build"]
+    return "".join(f"{line}\n" for line in [*lines, _fill(_trusted("trusted"), "  ")])
+
+
+def miscompiled(checks: Sequence[Check], path: str) -> str:
+    """Return why `build` does not write a module."""
+    lines = [f"compiler bug: the code for {path} differs from the model, so it is not written"]
+    lines += (line for check in checks if check.status == "differs" for line in _entry(check, path))
+    return "\n".join([*lines, "`accordant build --unproved` still writes the module."])
+
+
+def headline(check: Check) -> str:
+    """Return the verdict on one part, in one line."""
+    return f"{check.title}: {check.status}{': ' if check.reason else ''}{check.reason}"
+
+
+def difference_lines(difference: Difference | None) -> Iterator[str]:
+    """Yield the input of a difference and both results."""
+    if difference is None:
+        return
+    for label, lines in (
+        ("setting", [f"{name} = {value}" for name, value in difference.setting]),
+        ("state", [f"{name} = {value}" for name, value in difference.state]),
+        ("event", [difference.event] if difference.event else []),
+        ("code", difference.code),
+        ("model", difference.model),
+    ):
+        for index, line in enumerate(lines):
+            yield f"{'' if index else label + ':':<9}{line}"
+
+
+def _entry(check: Check, path: str) -> Iterator[str]:
+    yield f"  {path}{'' if check.line is None else f':{check.line}'}: {headline(check)}"
+    yield from (f"    {line}" for line in difference_lines(check.difference))
+
+
+def _open(checks: Sequence[Check]) -> list[Check]:
+    return [check for check in checks if check.status != "validated"]
+
+
+def _count(checks: Sequence[Check]) -> str:
+    rest = len(_open(checks))
+    total = plural(len(checks), "part")
+    return f"{len(checks) - rest} of {total} validated" if rest else total
+
+
+def _trusted(label: str) -> str:
+    return f"{label}: {'; '.join(TRUSTED)}."
+
+
+def _fill(text: str, indent: str = "") -> str:
+    return textwrap.fill(
+        text,
+        _WIDTH,
+        initial_indent=indent,
+        subsequent_indent=indent * 2,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
