@@ -176,11 +176,11 @@ class Program:
     def __init__(
         self, parameters: Sequence[Var], indexes: Indexes, sizes: Mapping[Sort, int]
     ) -> None:
-        self.normalizer = Normalizer(counting=True)
+        self._planner = Planner(sizes)
+        self.normalizer = Normalizer(counting=True, computed=self._planner.computed)
         self.lines: list[str] = []
         self.namespace: dict[str, object] = {"NOTHING": (), "ONCE": (None,)}
         self.idle: dict[Var, Var] = {}  # variables that matter only where another one is true
-        self._planner = Planner(sizes)
         self.integers = Candidates(self, self._planner.computed)
         self.yields = False  # whether the leaves of `collect` make the function a generator
         self._indexes = indexes

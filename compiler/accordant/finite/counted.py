@@ -5,7 +5,8 @@ tickets a run has dozens, and there are more sets of them than anyone can list. 
 formula asks one of two things: have enough things something in common, or is there one in each
 large enough set that has not. That is a matter of counting the things that have it. So the relation
 `met` knows how many make a quorum, and `compiled` counts where it can.
-The quorums of a set of nodes are counted in the same way (see `relative`).
+The quorums of a set of nodes are counted in the same way (see `relative`), and where a formula
+about listed quorums asks the same, the nodes are tested first and the quorums looked up.
 """
 
 from __future__ import annotations
@@ -41,6 +42,9 @@ from accordant.model.term import (
     negation,
     subterms,
 )
+
+_ANSWERS = 4096
+"""How many answers a `Listed` keeps at most."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -96,6 +100,28 @@ def enough(met: Set[Row], member: Set[Row], things: Collection[Value]) -> bool:
     return any(quorum not in outside for (quorum,) in met)
 
 
+class Listed:
+    """Answers whether a listed quorum or set has no member among some things, and remembers it."""
+
+    def __init__(self) -> None:
+        self._asked: tuple[object, object, int] = (None, None, 0)
+        self._answers: dict[Row, bool] = {}
+
+    def __call__(self, member: Set[Row], sets: Sequence[Value], things: Row) -> bool:
+        """`member` and `sets` are the same objects for as long as they only grow, together."""
+        rows, carrier, size = self._asked
+        if rows is not member or carrier is not sets or size != len(sets):
+            if size != len(sets) or carrier != sets or rows != member:  # else the next run's
+                self._answers = {}
+            self._asked = member, sets, len(sets)
+        answer = self._answers.get(things)
+        if answer is None:
+            answer = any(all((thing, each) not in member for thing in things) for each in sets)
+            if len(self._answers) < _ANSWERS:
+                self._answers[things] = answer
+        return answer
+
+
 # --- formulas ------------------------------------------------------------------------------------
 
 
@@ -104,10 +130,11 @@ class Count:
     """There is a quorum with no thing in it of which `failing` holds.
 
     With `inside` it is a quorum of the set of the things of which that holds, and `met` is the
-    relation `base`. The formulas are in normal form.
+    relation `base`. Without `met` it is any element of the carrier. The formulas are in normal
+    form.
     """
 
-    met: Symbol
+    met: Symbol | None
     member: Symbol
     thing: Var
     failing: Term
@@ -138,6 +165,10 @@ class _Writer(Protocol):
 def count_text(program: _Writer, found: Count) -> str:
     """Return Python for whether a count succeeds."""
     thing, every = program.name(found.thing), program.carrier(found.thing.sort)
+    if found.met is None:
+        failing = f"[{thing} for {thing} in {every} if {program.expression(found.failing)}]"
+        listed = f"{program.relation(found.member)}, {program.carrier(found.member.arguments[1])}"
+        return f"{program.constant(Listed())}({listed}, tuple({failing}))"
     things = f"[{thing} for {thing} in {every} if not {program.expression(found.failing)}]"
     relations = f"{program.relation(found.met)}, {program.relation(found.member)}"
     if found.inside is None:
@@ -221,6 +252,31 @@ def count_of_set(quorum: Var, parts: Sequence[Term]) -> Count | None:
     ((thing, symbol, condition),) = bases
     failing = disjunction(substitute(rest, {other: thing}) for other, _, rest in inside)
     return Count(symbol, inside[0][1], thing, failing, condition)
+
+
+def listed_variables(variables: Iterable[Var], parts: Iterable[Term]) -> list[Var]:
+    """Return those of `variables` of whose members some formula in normal form says something."""
+    asked = {
+        atom.arguments[-1]
+        for part in parts
+        if isinstance(part, Not) and isinstance(part.operand, Quantified)
+        for atom in conjuncts(part.operand.body)
+        if isinstance(atom, Apply) and atom.symbol.kind == "member"
+    }
+    return [variable for variable in variables if variable in asked]
+
+
+def count_of_listed(quorum: Var, parts: Sequence[Term]) -> Count | None:
+    """Return `exists quorum. parts` as a count, if they only speak of all its members.
+
+    Each node is then tested once, and not once for each quorum that it is in.
+    """
+    inside = [found for part in parts if (found := _of_all(part, quorum)) is not None]
+    if not inside or len(inside) < len(parts) or any(m.kind != "member" for _, m, _ in inside):
+        return None
+    thing, member, _ = inside[0]
+    failing = disjunction(substitute(rest, {other: thing}) for other, _, rest in inside)
+    return Count(None, member, thing, failing)
 
 
 def has_base(quorum: Var, parts: Iterable[Term]) -> bool:

@@ -18,6 +18,7 @@ from typing import Any, cast
 from accordant.finite.counted import Met
 from accordant.finite.growth import extended, grown_rows
 from accordant.finite.integers import canonical, is_keyed, lookup, repeats_default
+from accordant.finite.journal import Journal
 from accordant.finite.order import Order
 from accordant.finite.ranges import Range
 from accordant.finite.relative import PairRows, Pairs
@@ -37,10 +38,11 @@ class LiveState:
     """The state of a model, made of a structure that it does not share.
 
     `structure` is the state as it is now, for evaluating in it at once; `freeze` returns one to
-    keep. `members` are its carriers as sets.
+    keep. `members` are its carriers as sets. All changes are noted in `journal`, if there is one.
     """
 
     def __init__(self, machine: Machine, start: Structure) -> None:
+        self.journal: Journal | None = None
         self._machine = machine
         self._model = machine.model
         self._carriers: dict[Sort, Any] = {s: _copy(list, c) for s, c in start.carriers.items()}
@@ -55,11 +57,16 @@ class LiveState:
 
     def move(self, changes: Mapping[Symbol, Change]) -> None:
         """Make changes, as `Machine.changes` finds them in this state."""
+        journal = self.journal
         for symbol, change in changes.items():
             if symbol.result == BOOL:
+                if journal is not None:
+                    journal.relation(symbol, change.gained, change.lost)
                 self._relations[symbol].change(change.gained, change.lost)
             else:
                 table = self._functions[symbol]
+                if journal is not None:
+                    journal.function(symbol, table, change.put)
                 table.change(change.put)
                 if is_keyed(symbol):  # else a map would keep every key that it ever had
                     table.drop([row for row in change.put if repeats_default(symbol, table, row)])
@@ -93,6 +100,8 @@ class LiveState:
             self._relations[less] = extended(self._relations[less], elements, element, place)
         elements.insert(place, element)
         self.members[sort].add(element)
+        if self.journal is not None:
+            self.journal.element(sort, element)
         for symbol, rows in defined:
             self._add(symbol, rows)
         met = next((q.met for q in self._model.quorums if q.sort == sort), None)
@@ -122,6 +131,8 @@ class LiveState:
 
     def _add(self, symbol: Symbol, rows: Any) -> None:
         if symbol.result == BOOL:
+            if self.journal is not None and symbol.mutable:
+                self.journal.relation(symbol, rows, ())
             self._relations[symbol].change(rows, ())
         else:
             self._functions[symbol].change(cast(Mapping[Row, Value], rows))

@@ -8,10 +8,19 @@ Every bound variable has a name of its own, so no later stage need think of capt
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Set
 from typing import assert_never
 
-from accordant.finite.counted import Count, count, count_of_set, counted, has_base, met_variables
+from accordant.finite.counted import (
+    Count,
+    count,
+    count_of_listed,
+    count_of_set,
+    counted,
+    has_base,
+    listed_variables,
+    met_variables,
+)
 from accordant.model.forms import rebuild
 from accordant.model.operations import is_empty, joined
 from accordant.model.term import (
@@ -33,6 +42,7 @@ from accordant.model.term import (
     Operation,
     Or,
     Quantified,
+    Sort,
     Sum,
     Symbol,
     Term,
@@ -56,11 +66,13 @@ class Normalizer:
     """Brings terms into the normal form; one for all terms of one program.
 
     `counts`, if not None: whether there is a quorum of things of which something holds becomes an
-    atom, and this says what it counts (see `counted`).
+    atom, and this says what it counts (see `counted`). Listed quorums are counted only if the
+    `computed` sorts are known.
     """
 
-    def __init__(self, counting: bool = False) -> None:
+    def __init__(self, counting: bool = False, computed: Set[Sort] | None = None) -> None:
         self._bound = 0
+        self._computed = computed
         self.counts: dict[Symbol, Count] | None = {} if counting else None
 
     def fresh(self, variable: Var) -> Var:
@@ -162,7 +174,19 @@ class Normalizer:
                 self.counts[atom.symbol] = of_set
                 parts = (*(part for part in opened if part not in about), atom)
                 bound += (variable for part in inner for variable in part.variables)
+        for quorum in listed_variables(variables, parts):
+            about = [part for part in parts if quorum in free_variables(part)]
+            of_listed = count_of_listed(quorum, about)
+            if of_listed is not None and self._has_carriers(of_listed):
+                atom = counted(len(self.counts), of_listed)
+                self.counts[atom.symbol] = of_listed
+                parts = (*(part for part in parts if part not in about), atom)
         return exists(bound, conjunction(parts))
+
+    def _has_carriers(self, found: Count) -> bool:
+        """Whether no variable of a count is guarded: its atom would hide the guard."""
+        sorts = [variable.sort for variable in (found.thing, *found.arguments)]
+        return self._computed is not None and self._computed.isdisjoint(sorts)
 
     def _iff(self, left: Term, right: Term, positive: bool, names: Mapping[Var, Var]) -> Term:
         first = self._formula(left, True, names)

@@ -8,7 +8,8 @@ when it is asked for. It can stand wherever a structure has the rows of a relati
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Set
-from typing import Any, TypeAlias, cast
+from itertools import repeat
+from typing import Any, TypeAlias
 
 Element: TypeAlias = Any
 Pair: TypeAlias = tuple[Element, ...]
@@ -58,19 +59,19 @@ class Order(Set[Pair]):
         place = self.place(element)
         if place is None:
             return []
-        return [(element, high) for high in self._shared[place + 1 : self._size]]
+        return list(zip(repeat(element), self._shared[place + 1 : self._size]))
 
     def below(self, element: Element) -> list[Pair]:
         """Return the pairs whose high part is `element`."""
         place = self.place(element)
-        return [] if place is None else [(low, element) for low in self._shared[:place]]
+        return [] if place is None else list(zip(self._shared[:place], repeat(element)))
 
     # --- as a set ---------------------------------------------------------------------------
 
-    def __contains__(self, pair: object) -> bool:
+    def __contains__(self, pair: Any) -> bool:
         places = self._places
         try:
-            low, high = cast(Pair, pair)
+            low, high = pair
             return places[low] < places[high] < self._size
         except (KeyError, TypeError, ValueError):
             return False

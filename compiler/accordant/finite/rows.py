@@ -8,7 +8,9 @@ every row: a table can never be one of rows as they were.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import cache
+from operator import itemgetter
 from typing import Any, TypeAlias
 
 from accordant.finite.structure import Row, Value
@@ -42,11 +44,14 @@ class LiveRelation(set[Row]):
 
     def change(self, gained: Collection[Row], lost: Collection[Row]) -> None:
         """Remove `lost`, which are here, and add `gained`, which are not."""
-        self.difference_update(lost)
-        self.update(gained)
-        for columns, table in self._tables.items():
-            remove(table, columns, lost)
-            insert(table, columns, gained)
+        if lost:
+            self.difference_update(lost)
+            for columns, table in self._tables.items():
+                remove(table, columns, lost)
+        if gained:
+            self.update(gained)
+            for columns, table in self._tables.items():
+                insert(table, columns, gained)
 
 
 class LiveFunction(dict[Row, Value]):
@@ -83,8 +88,9 @@ class LiveFunction(dict[Row, Value]):
 
 def insert(table: Table, columns: tuple[int, ...], rows: Iterable[Row]) -> None:
     """Put rows that are not there into a table."""
+    key_of = _key(columns)
     for row in rows:
-        key = _key(row, columns)
+        key = key_of(row)
         bucket: Any = table.get(key)
         if bucket is None:
             table[key] = [row]
@@ -98,8 +104,9 @@ def insert(table: Table, columns: tuple[int, ...], rows: Iterable[Row]) -> None:
 
 def remove(table: Table, columns: tuple[int, ...], rows: Iterable[Row]) -> None:
     """Take rows that are there out of a table."""
+    key_of = _key(columns)
     for row in rows:
-        key = _key(row, columns)
+        key = key_of(row)
         bucket: Any = table[key]
         if len(bucket) == 1:
             del table[key]
@@ -109,7 +116,6 @@ def remove(table: Table, columns: tuple[int, ...], rows: Iterable[Row]) -> None:
             bucket.remove(row)
 
 
-def _key(row: Row, columns: tuple[int, ...]) -> Value:
-    if len(columns) == 1:
-        return row[columns[0]]
-    return tuple([row[column] for column in columns])
+@cache
+def _key(columns: tuple[int, ...]) -> Callable[[Row], Value]:
+    return itemgetter(*columns) if columns else lambda _: ()

@@ -14,8 +14,10 @@ what is there: the rows that the relation has, or those at which the function ha
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Set
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct, field
 
 from accordant.finite.compiled import Determined, Program
 from accordant.finite.evaluate import carrier
@@ -44,6 +46,8 @@ from accordant.model.term import (
     negation,
 )
 
+_NONE: frozenset[Row] = frozenset()
+
 _MANY_OPTIONS = 4
 """Optional fields of one event of which it matters how many values absent ones have."""
 
@@ -63,8 +67,7 @@ class Effect:
     keyed: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Change:
+class Change(Struct, frozen=True):
     """What a step changes of one symbol: rows of a relation, or values of a function."""
 
     gained: Set[Row] = frozenset()
@@ -158,8 +161,8 @@ class Updates:
             lost = results[effect.lost] if effect.lost is not None else ()
             if gained or lost:
                 rows = structure.relations[symbol]
-                come = frozenset([row for row in gained if row not in rows])
-                gone = frozenset([row for row in lost if row in rows])
+                come = frozenset([row for row in gained if row not in rows]) if gained else _NONE
+                gone = frozenset([row for row in lost if row in rows]) if lost else _NONE
                 if come or gone:
                     changes[symbol] = Change(come, gone)
         return changes

@@ -65,6 +65,8 @@ class Machine:
         self._indexes = Indexes()
         self._sizes = known_sizes(model)
         self._guards: dict[tuple[str, tuple[Var, ...]], Guard] = {}
+        # By action and known parameters, where these leave nothing to enumerate in any structure.
+        self._direct: dict[tuple[object, ...], tuple[Guard, tuple[Var, ...]]] = {}
         self._free: dict[str, tuple[Var, ...]] = {}
         self._inputs: dict[str, StructuredInputs] = {}
         self._updates: dict[str, Updates] = {}
@@ -126,14 +128,20 @@ class Machine:
         self, action: Action, structure: Structure, known: Mapping[Var, Value]
     ) -> Iterator[Mapping[Var, Value]]:
         """Yield the assignments of the action's parameters that extend `known`; see `enabled`."""
+        key = (action.name, *known)
+        if (direct := self._direct.get(key)) is not None:
+            guard, given = direct
+            for row in guard(structure, map(known.__getitem__, given)):
+                yield dict(zip(action.parameters, row, strict=True))
+            return
         if isinstance(action.trigger, Ticked) and action.trigger.amount not in known:
             if self._ticks is None:
                 self._ticks = Ticks(self.model, action, self._indexes, self._sizes)
             yield from (row for row in self._ticks(structure) if known.items() <= row.items())
             return
         if large := self.large_inputs(action, structure, known.keys()):
-            for given in assignments(large):
-                yield from self.enabled(action, structure, {**known, **given})
+            for inputs in assignments(large):
+                yield from self.enabled(action, structure, {**known, **inputs})
             return
         choices = self.choices(action, structure, known.keys())
         if choices:
@@ -148,7 +156,11 @@ class Machine:
                 yield from ({**row, **chosen} for row in rows)
             return
         guard = self.guard(action, known.keys())
-        for row in guard(structure, [known[p] for p in action.parameters if p in known]):
+        given = tuple([p for p in action.parameters if p in known])
+        free = self._free.get(action.name, ())
+        if known.keys() >= set(free) and not self._inputs[action.name].values(structure, known):
+            self._direct[key] = guard, given
+        for row in guard(structure, map(known.__getitem__, given)):
             yield dict(zip(action.parameters, row, strict=True))
 
     def large_inputs(self, action: Action, structure: Structure, known: Collection[Var]) -> Values:
@@ -190,7 +202,7 @@ class Machine:
         self, action: Action, structure: Structure, arguments: Mapping[Var, Value]
     ) -> Mapping[Symbol, Change]:
         """Return what the action changes of each symbol; the structure stays as it is."""
-        values = tuple([arguments[parameter] for parameter in action.parameters])
+        values = tuple(map(arguments.__getitem__, action.parameters))
         return self.updates(action).changes(structure, values)
 
     def successors(self, structure: Structure) -> Iterator[Successor]:

@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import enum
 from bisect import bisect_left
-from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import combinations, product
@@ -232,16 +231,14 @@ class Abstraction:
 
     def columns(self, shape: Flat, value: Any) -> Row:
         """Return the columns of a flat value."""
-        match shape:
-            case Leaf(sort=sort):
-                return (self.element(sort, value),)
-            case Product(parts=parts):
-                values = zip(parts, _parts(value), strict=True)
-                return tuple(column for part, v in values for column in self.columns(part, v))
-            case Variant():
-                return self._variant(shape, value)
-            case _:
-                assert_never(shape)
+        if isinstance(shape, Leaf):  # every value of every step comes here, and `match` is slower
+            return (self.element(shape.sort, value),)
+        if isinstance(shape, Product):
+            row: Row = ()
+            for part, part_value in zip(shape.parts, _parts(value), strict=True):
+                row += self.columns(part, part_value)
+            return row
+        return self._variant(shape, value)
 
     def _variant(self, shape: Variant, value: Any) -> Row:
         tag: Hashable = value is not None
@@ -278,11 +275,12 @@ class Abstraction:
 
     def element(self, sort: Sort, value: Any) -> Hashable:
         """Return the element that `value` is, after growing the carrier if it is new."""
+        element: Hashable = value
         plain = self._plain.get(sort)
         if plain is not None and value in plain.members:
             highest = plain.highest
             if highest is None or (type(value) is type(highest) and value <= highest):
-                return cast(Hashable, value)
+                return element
         if sort == INT:
             if type(value) is not int:
                 raise Foreign(f"{show(value)} is not an integer")
@@ -291,7 +289,7 @@ class Abstraction:
             value = value.value
         if sort == BOOL:
             return bool(value)
-        element: Hashable = value
+        element = value
         declaration = self._kinds[sort]
         if isinstance(declaration, ListSort):
             return self._list(declaration, value)
@@ -437,14 +435,14 @@ class Abstraction:
         The model may always pick a higher one, and for each pick one that is higher than that of
         the pick before; the code's need not show in what it does.
         """
-        picks = Counter[Sort]()
-        for sort in (variable.sort for variable in variables):
-            declaration = self._kinds.get(sort)
+        picks: dict[Sort, int] = {}
+        for variable in variables:
+            declaration = self._kinds.get(sort := variable.sort)
             if not isinstance(declaration, OrderedSort):
                 continue
             if declaration.next is not None:
                 continue  # there is one already
-            picks[sort] += 1
+            picks[sort] = picks.get(sort, 0) + 1
             number = self._highest[sort].number + picks[sort]
             if declaration.owner is None:
                 spare = type(self._highest[sort])(number)
@@ -670,7 +668,7 @@ def headroom(model: Model, following: Symbol) -> int:
 
 def field_values(message: Any) -> list[Any]:
     """Return the fields of a message or record."""
-    return [getattr(message, name) for name in message.__match_args__]
+    return list(map(message.__getattribute__, message.__match_args__))
 
 
 def _parts(value: Any) -> Sequence[Any]:

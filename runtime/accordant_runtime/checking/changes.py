@@ -15,7 +15,7 @@ from typing import Any
 
 from accordant.finite.stepping import Change
 from accordant.finite.structure import Row
-from accordant.model.layout import Stored, StoredMap, StoredSet
+from accordant.model.layout import Stored, StoredLeaf, StoredMap, StoredSet
 from accordant.model.term import BOOL, Symbol
 
 from accordant_runtime.checking.abstraction import Abstraction, Rows
@@ -156,6 +156,13 @@ class Changes:
         """
         abstraction = self._abstraction
         match stored:
+            case StoredLeaf(symbol=symbol):
+                was = abstraction.element(symbol.result, old)
+                value = abstraction.element(symbol.result, new)
+                if was != value and symbol.result != BOOL:
+                    self.put.setdefault(symbol, {})[prefix] = value
+                elif was != value:
+                    (self.gained if value else self.lost).setdefault(symbol, set()).add(prefix)
             case StoredMap(key=key, value=inner):
                 entries = []
                 if keys is None:
@@ -209,8 +216,7 @@ class Changes:
 
     def agree(self, model: Mapping[Symbol, Change], symbols: frozenset[Symbol]) -> bool:
         """Whether the model has changed `symbols`, those of the role, in the same way."""
-        own = self.gained.keys() | self.lost.keys() | self.put.keys()
-        for symbol in symbols & (model.keys() | own):
+        for symbol in symbols.intersection((*model, *self.gained, *self.lost, *self.put)):
             change = model.get(symbol, UNCHANGED)
             if change.gained != self.gained.get(symbol, _NOTHING):
                 return False
@@ -227,10 +233,6 @@ _NOTHING: frozenset[Row] = frozenset()
 
 def _copy(stored: Stored, value: Any) -> Any:
     """Return a value that stays as it is when the node goes on."""
-    match stored:
-        case StoredMap(value=inner):
-            return {key: _copy(inner, entry) for key, entry in value.items()}
-        case StoredSet():
-            return frozenset(value)
-        case _:
-            return value
+    if isinstance(stored, StoredMap):
+        return {key: _copy(stored.value, entry) for key, entry in value.items()}
+    return frozenset(value) if isinstance(stored, StoredSet) else value

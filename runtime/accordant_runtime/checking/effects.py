@@ -8,7 +8,8 @@ on one timer, where it decides whether the timer runs. Delays are no part of the
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 from accordant.finite.structure import Row
@@ -40,6 +41,10 @@ class Occurrence(NamedTuple):
         return f"{verb} {self.name}{fields} {rest}".rstrip()
 
 
+_occurrence: Callable[[Row], Occurrence] = partial(tuple.__new__, Occurrence)
+"""The constructor without its Python frame."""
+
+
 class StepEffects:
     """The comparison, for the steps of one run."""
 
@@ -67,14 +72,14 @@ class StepEffects:
             if isinstance(effect, module.Send):
                 if content is None or effect.message is not message:  # a broadcast repeats it
                     message, content = effect.message, self._content(effect.message)
-                found.append(Occurrence("send", *content, effect.receiver))
+                found.append(_occurrence(("send", *content, effect.receiver)))
             elif isinstance(effect, module.Tell):
-                found.append(Occurrence("output", *self._content(effect.output), None))
+                found.append(_occurrence(("output", *self._content(effect.output), None)))
             elif isinstance(effect, module.Arm):
                 kind: EffectKind = "arm if idle" if if_idle(effect) else "arm"
-                found.append(Occurrence(kind, *self._content(effect.timer), None))
+                found.append(_occurrence((kind, *self._content(effect.timer), None)))
             elif isinstance(effect, module.Disarm):
-                found.append(Occurrence("disarm", *self._content(effect.timer), None))
+                found.append(_occurrence(("disarm", *self._content(effect.timer), None)))
         return found
 
     def _content(self, message: Message) -> tuple[str, Row]:
@@ -82,7 +87,8 @@ class StepEffects:
         if known is None:
             raise Foreign(f"{message!r} is not a message, output or timer of the model")
         name, layouts = known
-        columns, fields = self._abstraction.columns, list[Hashable]()
+        columns = self._abstraction.columns
+        fields: list[Hashable] = []
         for layout, value in zip(layouts, field_values(message), strict=True):
             if layout.optional:
                 fields.append(frozenset(() if value is None else (columns(layout.shape, value),)))
@@ -96,14 +102,15 @@ class StepEffects:
     ) -> Difference | None:
         """Return how `done` differs from the effects of an action in the present state."""
         structure = self._abstraction.state.structure
-        values = tuple([arguments[parameter] for parameter in action.parameters])
-        due = [
-            Occurrence(compiled.effect.kind, compiled.effect.name, fields, receiver)
+        values = tuple(map(arguments.__getitem__, action.parameters))
+        rows = [
+            (compiled.effect.kind, compiled.effect.name, fields, receiver)
             for compiled in self._machine.effects(action)
             for fields, receiver in compiled(structure, values)
         ]
-        if done == due:
+        if done == rows:
             return None
+        due = list(map(_occurrence, rows))
         code, model = Counter(done), Counter(due)
         if code != model:
             one = min((code - model) + (model - code), key=str)

@@ -10,20 +10,20 @@ must then be equal to it, and the step's messages, outputs and timer operations 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Literal, assert_never
+from typing import Any, Literal
 
+from accordant.finite.incremental import Properties
 from accordant.finite.stepping import Change
 from accordant.finite.structure import Row, Structure
 from accordant.finite.successors import Machine
 from accordant.finite.sweeps import swept
 from accordant.model import system
-from accordant.model.layout import Flat, SignatureLayout
-from accordant.model.system import Action, FieldParameters, Model
+from accordant.model.system import Action, Model
 from accordant.model.term import TRUE, Sort, Symbol, Var
+from msgspec import Struct
 from msgspec.structs import replace
 
 from accordant_runtime.checking.abstraction import (
@@ -31,16 +31,16 @@ from accordant_runtime.checking.abstraction import (
     CheckingError,
     Foreign,
     Rows,
-    field_values,
     symbols_in,
 )
-from accordant_runtime.checking.actions import event_shapes, picked, trigger_name
+from accordant_runtime.checking.actions import picked, trigger_name
 from accordant_runtime.checking.assumed import assumed
 from accordant_runtime.checking.changes import UNCHANGED, Changes, Tracker
 from accordant_runtime.checking.clocks import clock_values
 from accordant_runtime.checking.coverage import Coverage, event_of
 from accordant_runtime.checking.differences import few, node_difference
 from accordant_runtime.checking.effects import Occurrence, StepEffects
+from accordant_runtime.checking.events import Events, Vocabulary
 from accordant_runtime.checking.explain import Candidate, Difference, Failure
 from accordant_runtime.checking.objects import Objects
 from accordant_runtime.checking.violation import Violation as Violation
@@ -53,14 +53,10 @@ from accordant_runtime.step import (
     Deliver,
     Forge,
     Handled,
-    Recover,
-    Request,
     Restart,
-    Start,
     Step,
     Timeout,
 )
-from accordant_runtime.types import Types
 
 
 class Monitor:
@@ -95,6 +91,7 @@ class Monitor:
         self._machine = Machine(model)
         self._swept = swept(model)
         self._checked = [p.name for p in model.properties if invariants or p.kind == "safety"]
+        self.properties = Properties(self._machine, self._checked)
         self._actions: dict[tuple[str, type, str], list[Action]] = defaultdict(list)
         # All sets are there: a carrier just has those that the run has come to speak of.
         actions = [
@@ -104,9 +101,7 @@ class Monitor:
             key = (action.role, type(action.trigger), trigger_name(action))
             self._actions[key].append(action)
         self._assuming = {a.name: assumed(a) for a in actions if a.assumption != TRUE}
-        self._messages = {signature.name: signature for signature in model.messages}
-        self._requests = {signature.name: signature for signature in model.requests}
-        self._outputs = {signature.name: signature for signature in model.outputs}
+        self._vocabulary: Vocabulary | None = None
         self._histories = frozenset(
             history.symbol
             for signature in (*model.messages, *model.requests, *model.outputs)
@@ -139,20 +134,17 @@ class Monitor:
         self._module = module
         self._roles = nodes(module, cluster)
         self._faults = FaultyNodes(module, cluster)
-        self._names: dict[object, str] = {
-            class_: name
-            for table in (module.MESSAGES, module.REQUESTS, module.OUTPUTS)
-            for name, class_ in table.items()
-        }
-        self._names |= {class_: timer for (_, timer), class_ in module.TIMERS.items()}
-        types = Types(module)
-        self._shapes = {a.name: event_shapes(types, module, a) for a in self.model.actions}
+        if self._vocabulary is None or self._vocabulary.module is not module:
+            self._vocabulary = Vocabulary(self.model, module)
+        self._names, types = self._vocabulary.names, self._vocabulary.types
         self._running = True
         clocks = self.model.clocks
         starts = {} if clocks is None else clock_values(clocks, self._roles, self._readings)
         self._abstraction = Abstraction(self._machine, module, cluster, code, self._swept, starts)
         self._state = self._abstraction.state
         self._now = self._state.structure
+        self.properties.follow(self._state)
+        self._events = Events(self._vocabulary, self._actions, self._roles, self._abstraction)
         self._tracker = Tracker(self._abstraction)
         self._effects = StepEffects(self._machine, module, types, self._abstraction)
         self._crashes: dict[NodeId, Mapping[Symbol, Change]] = {}  # of nodes that are down
@@ -204,7 +196,7 @@ class Monitor:
 
         It does if the handler that takes it is enabled but for its `assume`.
         """
-        return not self.broken(step)
+        return not self._assuming or not self.broken(step)
 
     def refuses(self, step: Step) -> bool:
         """Whether a request will never be permitted: another operation has its identifier."""
@@ -213,9 +205,9 @@ class Monitor:
 
     def broken(self, step: Step) -> tuple[int, ...]:
         """Return the lines of the spec that assume something which the step breaks."""
-        if isinstance(step, Crash | Restart | Forge) or not self._assuming:
+        if not self._assuming or isinstance(step, Crash | Restart | Forge):
             return ()
-        for action, known in list(self._candidates(step)):
+        for action, known in self._candidates(step):
             if self._enabled(action, known):
                 return ()
             given = self._assuming.get(action.name)
@@ -256,7 +248,7 @@ class Monitor:
         Returns True at the first violation.
         """
         rows = defaultdict[Symbol, set[Row]](set)
-        self._note(rows, self._outputs[self._names[type(output)]], node, output)
+        self._events.note(rows, node, output)
         self._state.move({symbol: Change(lost=lost) for symbol, lost in rows.items()})
         if self._check == "every":
             self._check_properties(rows.keys())
@@ -325,10 +317,7 @@ class Monitor:
             known: dict[Var, Hashable] = {action.node: step.node}
             if trigger.receiver is not None:
                 known[trigger.receiver] = step.receiver
-            values = field_values(step.message)
-            shapes = self._shapes[action.name].fields
-            for parameter, shape, value in zip(trigger.fields, shapes, values, strict=True):
-                known |= self._field(parameter, shape, value)
+            self._events.bind_fields(action, step.message, known)
             for arguments in self._machine.enabled(action, self._now, known):
                 change = self._machine.changes(action, self._now, arguments)
                 self._move(action, arguments, change)
@@ -336,8 +325,9 @@ class Monitor:
 
     def _ignored(self, step: Handled) -> None:
         """Check that the model, too, has no step here."""
-        candidates = list(self._candidates(step))
-        self.coverage.ignored.update({event_of(action) for action, _ in candidates})
+        candidates = self._candidates(step)
+        if candidates:  # they all react to the same event
+            self.coverage.ignored[event_of(candidates[0][0])] += 1
         for action, known in candidates:
             for arguments in self._machine.enabled(action, self._now, known):
                 if action.skips:
@@ -373,7 +363,7 @@ class Monitor:
 
     def _taken(self, step: Handled, code: Role, effects: Effects) -> None:
         """Find the model's step that is the code's, and take it."""
-        candidates = list(self._candidates(step))
+        candidates = self._candidates(step)
         difference = self._take(candidates, step, code, effects)
         if difference is None:
             return
@@ -404,7 +394,7 @@ class Monitor:
         for action, known in candidates:
             if action.skips:
                 continue  # code that takes a step has a handler for it
-            ways = _Possible(action, known)
+            ways = _Possible(action, known, [])
             possible.append(ways)
             for arguments in self._machine.enabled(action, self._now, known):
                 change = self._machine.changes(action, self._now, arguments)
@@ -465,12 +455,8 @@ class Monitor:
             self._check_properties(change.keys())
 
     def _check_properties(self, changed: AbstractSet[Symbol] | None) -> None:
-        for name in self._checked:
-            compiled = self._machine.properties[name]
-            if changed is not None and changed.isdisjoint(compiled.footprint):
-                continue
-            if not compiled(self._now):
-                self._report("property", name, f"`{name}` does not hold after this step")
+        for name in self.properties.violated(changed):
+            self._report("property", name, f"`{name}` does not hold after this step")
 
     def _check_assertions(self, action: Action, arguments: Mapping[Var, Hashable]) -> None:
         """Evaluate the assertions of an action in the state before it."""
@@ -592,104 +578,18 @@ class Monitor:
 
     # --- the code's step in the model's terms ----------------------------------------------------
 
-    def _candidates(self, step: Handled) -> Iterator[tuple[Action, dict[Var, Hashable]]]:
-        """Yield the actions that may be `step`, with all parameters that it determines."""
-        role = self._roles[step.node]
-        kind: type[system.Trigger]
-        name, signature = "", None
-        match step:
-            case Deliver(message=message):
-                kind, name, signature = system.Received, self._names[type(message)], message
-            case Request(request=request):
-                kind, name, signature = system.Requested, self._names[type(request)], request
-            case Timeout(timer=timer):
-                kind, name, signature = system.TimedOut, self._names[type(timer)], timer
-            case Start():
-                kind = system.Started
-            case Recover():
-                kind = system.Recovered
-            case _:
-                assert_never(step)
-        answers = dict(step.answers)
-        for action in self._actions.get((role, kind, name), ()):
-            known: dict[Var, Hashable] = {action.node: step.node}
-            trigger, shapes = action.trigger, self._shapes[action.name]
-            if isinstance(trigger, system.Received) and isinstance(step, Deliver):
-                if step.sender not in self._abstraction.members[trigger.sender.sort]:
-                    continue  # a handler of the same message from another role
-                known[trigger.sender] = step.sender
-            if isinstance(trigger, system.Received | system.Requested | system.TimedOut):
-                values = field_values(signature)
-                for parameter, shape, value in zip(
-                    trigger.fields, shapes.fields, values, strict=True
-                ):
-                    known |= self._field(parameter, shape, value)
-            for choice in action.choices:
-                if choice.kind == "ask" and choice.name in answers:
-                    shape = shapes.answers[choice.name]
-                    columns = self._abstraction.columns(shape, answers[choice.name])
-                    known |= zip(choice.variables, columns, strict=True)
-            self._abstraction.provide(picked(action), step.node)
-            yield action, known
-
-    def _field(self, parameter: FieldParameters, shape: Flat, value: object) -> dict[Var, Hashable]:
-        if parameter.present is not None and value is None:
-            unused = {v: self._abstraction.some_element(v.sort) for v in parameter.variables}
-            return {parameter.present: False, **unused}
-        known = dict(zip(parameter.variables, self._abstraction.columns(shape, value), strict=True))
-        return known if parameter.present is None else {parameter.present: True, **known}
+    def _candidates(self, step: Handled) -> list[tuple[Action, dict[Var, Hashable]]]:
+        """Return the actions that may be `step`, with all parameters that it determines."""
+        return self._events.candidates(step)
 
     def _emitted(self, step: Handled, effects: Effects) -> dict[Symbol, set[Row]]:
         """Return the rows that a step adds to the histories."""
-        module, rows = self._module, defaultdict[Symbol, set[Row]](set)
-        broadcasts: dict[tuple[Symbol, Sort, Row], set[NodeId]] = defaultdict(set)
-        sender = Sort(self._roles[step.node])
-        for effect in effects:
-            if isinstance(effect, module.Send):
-                layout = self._messages[self._names[type(effect.message)]]
-                receiver = Sort(self._roles[effect.receiver])
-                present, columns = self._abstraction.content(layout, effect.message)
-                for history in layout.histories:
-                    if history.sender != sender or history.present != present:
-                        continue
-                    if history.receiver == receiver:
-                        rows[history.symbol].add((step.node, effect.receiver, *columns))
-                    elif history.broadcast_to == receiver:
-                        row = (step.node, *columns)
-                        rows[history.symbol].add(row)
-                        broadcasts[history.symbol, receiver, row].add(effect.receiver)
-            elif isinstance(effect, module.Tell):
-                layout = self._outputs[self._names[type(effect.output)]]
-                self._note(rows, layout, step.node, effect.output)
-        if isinstance(step, Request):
-            layout = self._requests[self._names[type(step.request)]]
-            self._note(rows, layout, step.node, step.request)
-        for (symbol, role, _), receivers in broadcasts.items():
-            if receivers != self._abstraction.members[role]:
-                missing = few(self._abstraction.members[role] - receivers)
-                raise Foreign(f"{symbol} is broadcast to all of {role}, but not sent to {missing}")
-        return rows
-
-    def _note(
-        self,
-        rows: dict[Symbol, set[Row]],
-        layout: SignatureLayout,
-        node: NodeId,
-        message: Message,
-    ) -> None:
-        """Add a request or output to its history, if it has one."""
-        present, columns = self._abstraction.content(layout, message)
-        for history in layout.histories:
-            if history.sender.name == self._roles[node] and history.present == present:
-                rows[history.symbol].add((node, *columns))
+        return self._events.emitted(step, effects)
 
 
-@dataclass(frozen=True, slots=True)
-class _Possible:
+class _Possible(Struct, frozen=True):
     """An action that a step may be, and the steps it can be, with what each changes."""
 
     action: Action
     known: dict[Var, Hashable]
-    steps: list[tuple[Mapping[Var, Hashable], Mapping[Symbol, Change]]] = field(
-        default_factory=list
-    )
+    steps: list[tuple[Mapping[Var, Hashable], Mapping[Symbol, Change]]]

@@ -1,0 +1,109 @@
+"""Incremental evaluation of random formulas agrees with their full evaluation."""
+
+from __future__ import annotations
+
+from random import Random
+
+import pytest
+from accordant.finite.incremental import Properties
+from accordant.finite.integers import OTHER, is_keyed, lookup
+from accordant.finite.live import LiveState
+from accordant.finite.stepping import Change
+from accordant.finite.successors import Machine
+from accordant.model.system import Property
+from accordant.model.term import BOOL, INT, Apply, Equal, Not, Var, conjunction, exists, forall
+from msgspec.structs import replace
+
+from tests.finite import collection_vocabulary, integer_vocabulary, vocabulary
+from tests.finite.vocabulary import NODE, OWNER, STATUS, TIME, VALUE
+from tests.prove import graphs
+
+KINDS = {
+    "plain": (graphs.MODEL, vocabulary, vocabulary.RandomTerms),
+    "integers": (integer_vocabulary.MODEL, integer_vocabulary, integer_vocabulary.IntegerTerms),
+    "collections": (
+        collection_vocabulary.MODEL,
+        collection_vocabulary,
+        collection_vocabulary.CollectionTerms,
+    ),
+}
+STORED = {INT: integer_vocabulary.COUNT, **collection_vocabulary.STORED}
+
+
+def closed(rng, words, terms):
+    """Return a formula without free variables; the computed ones are what some node stores."""
+    scope, node = words.parameters(rng), Var("holder", NODE)
+    body = terms.join(scope) if rng.random() < 0.4 else terms.formula(rng.randint(1, 3), scope)
+    computed = [v for v in scope if v.sort in STORED]
+    stored = [Equal(v, Apply(STORED[v.sort], (node,))) for v in computed]
+    body = exists(computed, conjunction((*stored, body)))
+    for variable in (node, *(v for v in scope if v not in computed)):
+        body = rng.choice((forall, exists))((variable,), body)
+    return body
+
+
+def step(rng, words, state):
+    """Change a few rows, or add an element."""
+    now = state.freeze()
+    if rng.random() < 0.15 and len(now.carriers[TIME]) + len(now.carriers[VALUE]) < 7:
+        nodes = now.carriers[NODE]
+        if rng.random() < 0.5:
+            new = len(now.carriers[TIME])
+            state.grow(TIME, new, rng.randint(1, new))
+            state.structure.functions[OWNER].change({(new,): rng.choice(nodes)})
+        else:
+            state.grow(VALUE, new := f"v{len(now.carriers[VALUE])}")
+            state.structure.functions[STATUS].change({(n, new): "Idle" for n in nodes})
+        return
+    other = words.random_structure(rng, now)
+    for symbol in rng.sample([s for s in (*now.relations, *now.functions) if s.mutable], 2):
+        if symbol.result != BOOL:
+            table = now.functions[symbol]
+            row, value = rng.choice(list(other.functions[symbol].items()))
+            if is_keyed(symbol) and rng.random() < 0.3:
+                row, value = rng.choice([r for r in table if OTHER not in r] or [row]), 0
+            if lookup(symbol, table, row) != value:
+                state.move({symbol: Change(put={row: value})})
+            continue
+        rows, wanted = now.relations[symbol], other.relations[symbol]
+        if different := sorted(rows ^ wanted, key=repr):
+            row = rng.choice(different)
+            width = len(row) - symbol.unique
+            lost = {r for r in rows if r[:width] == row[:width]}
+            state.move({symbol: Change({row} - rows, lost)})
+
+
+def compare(kind, seeds):
+    model, words, make = KINDS[kind]
+    flips = 0
+    for seed in seeds:
+        rng = Random(seed)
+        formula = closed(rng, words, make(rng))
+        claims = (Property("safety", "yes", formula), Property("safety", "no", Not(formula)))
+        machine = Machine(replace(model, properties=claims))
+        full = Machine(machine.model).properties["yes"]
+        properties = Properties(machine, ("yes", "no"), patience=0)
+        for _ in range(3):
+            state = LiveState(machine, words.random_structure(rng))
+            properties.follow(state)
+            last = properties.violated()
+            for _ in range(15):
+                for _ in range(rng.choice((1, 1, 3))):
+                    step(rng, words, state)
+                expected = ["no" if full(state.freeze()) else "yes"]
+                if full.footprint:
+                    assert properties.violated(set(model.symbols)) == expected, (seed, formula)
+                flips += expected != last
+                last = expected
+    return flips
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_formula_that_becomes_false_is_found(kind):
+    assert compare(kind, range(40)) > 5
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", KINDS)
+def test_many_formulas_that_become_false_are_found(kind):
+    assert compare(kind, range(40, 3000)) > 1000
