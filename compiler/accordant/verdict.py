@@ -378,11 +378,17 @@ class Inferred(Struct, frozen=True):
 
     `names`: of those in the model that the report is about, where they complete its proof. `notes`:
     otherwise, what is in the way, in lines. `text`: the declarations of the `names`.
+
+    Where inference gave up, `reason` says why, and `attempt` is the report on the spec with the
+    lemmas found until then. `lemmas` are the name and text of each, whether they suffice or not.
     """
 
     names: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     text: str = ""
+    reason: str = ""
+    attempt: Report | None = None
+    lemmas: tuple[tuple[str, str], ...] = ()
 
 
 class Profiled(Struct, frozen=True):

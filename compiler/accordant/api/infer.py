@@ -10,10 +10,12 @@ from functools import partial
 from pathlib import Path
 from typing import Literal
 
+from msgspec import structs
+
 from accordant import library
 from accordant.api import calls
 from accordant.api.calls import Callback, PathLike
-from accordant.api.inferred import extended, keep, remembered
+from accordant.api.inferred import attempt_with, extended, keep, remembered, unfinished
 from accordant.api.result import Result, Views, Warnings
 from accordant.api.spec_file import replace_text
 from accordant.cache import Cache, default_directory
@@ -29,7 +31,10 @@ from accordant.prove.verify import VerifyOptions, verify
 from accordant.report.ci.outcome import Outcome
 from accordant.report.json.infer import inference_data
 from accordant.report.text.infer import inference_text, notes
-from accordant.verdict import FactProved
+from accordant.verdict import FactProved, Report
+
+_REPORT_SECONDS = 10.0
+"""Seconds that the search leaves for verifying its result."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False, eq=False)
@@ -71,7 +76,8 @@ def infer(
         with budget(time), interruptible(give_up=None):
             found = Found(remembered(one, proofs), True)
             if not found.invariants:
-                options = Options(time, seed, jobs, proofs, name=os.path.abspath(path))
+                searching = time - min(_REPORT_SECONDS, time / 20)
+                options = Options(searching, seed, jobs, proofs, name=os.path.abspath(path))
                 found = find_with_rivals(one.model, options, jobs - 1, partial(call.advance, 0, 1))
             again = VerifyOptions(
                 time, jobs, cache=proofs, search=False, instances=False, objects=False
@@ -80,7 +86,8 @@ def infer(
                 found = Found(found.invariants, False, why)
             if found.complete:
                 keep(one.model, found.invariants, proofs)
-        result = call.report(_result(one, found))
+            failed = None if found.complete else _failed(one, found, again, call)
+        result = call.report(_result(one, found, failed))
         if write and found.invariants:
             after = _placed(one, found.invariants)
             compile_source(Source(one.source.path, after))  # never write what does not compile
@@ -88,7 +95,17 @@ def infer(
         return result
 
 
-def _result(one: Compiled, found: Found) -> InferResult:
+def _failed(one: Compiled, found: Found, options: VerifyOptions, call: calls.Call) -> Report:
+    """Return the report on a spec with invariants that do not suffice."""
+    attempt = attempt_with(one, found, options, call.advance)
+    properties = tuple(
+        structs.replace(result, status="proved") if result.property.name in found.proved else result
+        for result in attempt.properties
+    )
+    return structs.replace(attempt, properties=properties, inferred=unfinished(one, found, attempt))
+
+
+def _result(one: Compiled, found: Found, failed: Report | None) -> InferResult:
     def outcomes() -> list[Outcome]:
         from accordant.report.ci.runs import of_inference
 
@@ -103,7 +120,9 @@ def _result(one: Compiled, found: Found) -> InferResult:
         invariants={declaration.name: declaration.text for declaration in found.invariants},
         reason=found.reason,
         _views=Views(
-            partial(inference_text, one, found), partial(inference_data, one, found), outcomes
+            partial(inference_text, one, found, failed),
+            partial(inference_data, one, found, failed),
+            outcomes,
         ),
     )
 

@@ -19,6 +19,7 @@ from msgspec import structs
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, time_left
 from accordant.diagnostics import Source, SpecError
+from accordant.finite.successors import apply
 from accordant.frontend import Compiled, compile_source
 from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Model
@@ -28,13 +29,20 @@ from accordant.prove.unfinished import report_in_time
 from accordant.prove.verify import Progress, VerifyOptions, verify
 from accordant.report.text.infer import notes
 from accordant.verdict import (
+    Counterexample,
     FactResult,
     Inferred,
     NotReached,
+    Obligation,
+    ObligationResult,
     PropertyResult,
+    Proved,
     Reachable,
+    Refuted,
     Report,
     Result,
+    Unknown,
+    report_so_far,
 )
 
 if TYPE_CHECKING:
@@ -51,6 +59,9 @@ _GLANCE = 2.0
 
 _LEAST = 1.0
 """Seconds without which the search for invariants does not begin."""
+
+_ATTEMPT_SECONDS = 60.0
+"""Seconds at most for verifying a spec with the lemmas of a search that failed."""
 
 
 def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
@@ -181,8 +192,8 @@ def _verify_with_found(
                     keep(one.model, found.invariants, options.cache)
                     return _told(complete, tell, waiting.told)
             if found is not None:
-                inferred = Inferred((), tuple(notes(one, found)))
                 report = _with_some_proved(one, found, report, options, progress)
+                inferred = report.inferred
                 progress(0, 1, "searching for a counterexample to the unproved properties")
                 search.wait(until.remaining)
             report = _with_answers(report, search.answers)
@@ -190,33 +201,80 @@ def _verify_with_found(
     return _told(structs.replace(report, inferred=inferred), tell, waiting.told)
 
 
+def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: Progress) -> Report:
+    """Return the report on a spec with the lemmas of a search that did not complete the proof.
+
+    It has their unsat cores, and minimal counterexamples to induction that satisfy them all. If
+    there is no time for that, it has only the step at which the search stopped.
+    """
+    seconds = min(_ATTEMPT_SECONDS, 0.8 * time_left())
+    if seconds >= _LEAST:
+        chosen = replace(options, timeout=seconds, search=False, instances=False, vacuity=False)
+        report = _verify_with(one, found.invariants, chosen, progress)
+    else:
+        unknown = [PropertyResult(p, "unknown", None, fails=True) for p in one.model.properties]
+        report = report_so_far(one.model, unknown)
+    refuted = any(isinstance(result.verdict, Refuted) for result in report.obligations)
+    if refuted or found.open is None or found.open.step is None or _is_proved(report):
+        return report
+    step, before = found.open.step, found.open.before
+    if any(assertion.name == found.broken for assertion in step.action.assertions):
+        obligation, after = Obligation("assertion", found.broken, step.action), None
+    else:
+        obligation = Obligation("preserved", found.broken, step.action)
+        after = apply(one.model, step.action, before, step.arguments)
+    stopped = ObligationResult(obligation, Refuted(Counterexample(before, step, after)), 0.0)
+    others = (r for r in report.obligations if _about(r) != _about(stopped))
+    return structs.replace(report, obligations=(stopped, *others))
+
+
+def unfinished(one: Compiled, found: Found, attempt: Report) -> Inferred:
+    """Return what is reported of a search that did not complete the proof."""
+    return Inferred(
+        notes=tuple(notes(one, replace(found, open=None))),
+        reason=found.reason or "the prover gave up",
+        attempt=attempt,
+        lemmas=tuple((d.name, d.text) for d in found.invariants),
+    )
+
+
 def _with_some_proved(
     one: Compiled, found: Found, report: Report, options: VerifyOptions, progress: Progress
 ) -> Report:
-    """Return a report in which is proved what found invariants suffice for, if not for all."""
-    names = {r.property.name for r in report.properties if r.status == "unknown"} & {*found.proved}
-    if not names:
-        return report
-    chosen = replace(options, only=tuple(sorted(names)), search=False, instances=False)
-    some = _verify_with(one, found.invariants, chosen, progress)
-    proved = {
-        result.property.name: structs.replace(
-            result, leans_on=tuple(n for n in result.leans_on if n not in some.inferred.names)
-        )
-        for result in some.properties
-        if result.status == "proved"
-    }
-    names &= proved.keys()
-    return structs.replace(
-        report,
-        properties=tuple(
-            proved[r.property.name] if r.property.name in names else r for r in report.properties
-        ),
-        obligations=(
-            *(result for result in report.obligations if result.obligation.name not in names),
-            *(result for result in some.obligations if result.obligation.name in names),
-        ),
+    """Return a report in which is decided what the found invariants suffice for, if not for all."""
+    if not found.invariants:
+        return structs.replace(report, inferred=unfinished(one, found, report))
+    open_ = [r.property.name for r in report.properties if r.status == "unknown"]
+    chosen = replace(options, only=(*open_, *(d.name for d in found.invariants)))
+    attempt = attempt_with(one, found, chosen, progress)
+    report = structs.replace(report, inferred=unfinished(one, found, attempt))
+    again = {r.property.name: r for r in attempt.properties if r.property.name in open_}
+    if all(name in again and again[name].status == "proved" for name in open_):
+        return report  # the attempt was not checked for vacuity, so it completes no proof
+    decided = {_about(r): r for r in attempt.obligations if not isinstance(r.verdict, Unknown)}
+    obligations = tuple(
+        decided.get(_about(r), r) if r.obligation.name in again else r for r in report.obligations
     )
+    failing = {r.obligation.name for r in obligations if not isinstance(r.verdict, Proved)}
+
+    def merged(old: PropertyResult) -> PropertyResult:
+        new = again.get(old.property.name)
+        if new is None:
+            return old
+        own = tuple(name for name in new.leans_on if name not in attempt.inferred.names)
+        if new.status == "proved":
+            return structs.replace(new, leans_on=own)
+        return structs.replace(
+            old, leans_on=own or old.leans_on, fails=old.property.name in failing
+        )
+
+    properties = tuple(map(merged, report.properties))
+    return structs.replace(report, properties=properties, obligations=obligations)
+
+
+def _about(result: ObligationResult) -> tuple[str, str, str | None]:
+    obligation = result.obligation
+    return obligation.kind, obligation.name, obligation.action.name if obligation.action else None
 
 
 def _is_proved(report: Report) -> bool:
@@ -318,6 +376,6 @@ def _verify_with(
         else result
         for result in report.properties
     )
-    return structs.replace(
-        report, properties=properties, inferred=Inferred(names, (), text_of(invariants))
-    )
+    lemmas = tuple((declaration.name, declaration.text) for declaration in invariants)
+    inferred = Inferred(names, (), text_of(invariants), lemmas=lemmas)
+    return structs.replace(report, properties=properties, inferred=inferred)

@@ -111,7 +111,8 @@ def _streamed(
     one: Compiled, settings: Settings, pool: Crew | None, call: Call
 ) -> tuple[Report, str]:
     """Verify a spec, and report each verdict as it comes. Each text extends the one before."""
-    verdicts, text = Verdicts(one.model, one.source.path), ""
+    details = settings.details or settings.profile
+    verdicts, text = Verdicts(one.model, one.source.path, details), ""
     known: list[Result] = []
 
     def tell(result: Result) -> None:
@@ -120,7 +121,12 @@ def _streamed(
         known.append(result)
         call.report(_so_far(one, tuple(known), text))
 
-    report = prove(one, settings, pool, call, tell)
+    try:
+        report = prove(one, settings, pool, call, tell)
+    except KeyboardInterrupt:
+        if held := verdicts.release():
+            call.report(_so_far(one, tuple(known), text + held))
+        raise
     return report, text + verdicts.rest(report)
 
 
@@ -157,7 +163,8 @@ def result_of(
     def part() -> Part:
         from accordant.report.html.verify import verify_part
 
-        return verify_part(report_data(report, path), text_report(report, path), one.source.text)
+        whole = text_report(report, path, details=True)
+        return verify_part(report_data(report, path), whole, one.source.text)
 
     data = partial(report_data, report, path)
     return VerifyResult(

@@ -108,7 +108,7 @@ def verify_upgrades(
         for plan in filter(None, plans):
             call.begin(plan.new.model.name)
             checked = check_upgrade(plan, settings, pool, call)
-            result = upgrade_result(checked)
+            result = upgrade_result(checked, settings.details)
             call.warn(result.warnings)
             results.append(call.report(result))
             if checked.old and all(checked.verdict(mode)[0] != "unknown" for mode in MODES):
@@ -285,11 +285,11 @@ def _data(checked: Checked) -> dict[str, Any]:
     return report_data(checked.new, files[-1]) | whole
 
 
-def upgrade_result(checked: Checked) -> VerifyResult:
+def upgrade_result(checked: Checked, details: bool = False) -> VerifyResult:
     """Return the verdicts as a result."""
     new, path = checked.plan.new, checked.plan.new.source.path
     if not checked.old:
-        text = f"{text_report(checked.new, path)}The upgrade was not checked.\n"
+        text = f"{text_report(checked.new, path, details)}The upgrade was not checked.\n"
         return result_of(new, checked.new, text)
     data = cache(partial(_data, checked))
     warnings = tuple(dict.fromkeys((*new.warnings, *checked.warnings)))

@@ -41,6 +41,7 @@ class Settings:
     cache: bool | calls.PathLike = True
     previous: tuple[Path, ...] = ()
     mode: Mode | None = None
+    details: bool = False
 
     def __post_init__(self) -> None:
         calls.check_amounts(timeout=self.timeout, search=self.search)
@@ -48,7 +49,7 @@ class Settings:
         calls.check_integers(1, liveness_states=self.liveness_states)
         calls.check_integers(None, seed=self.seed)
         calls.check_limits(infer_time=self.infer_time)
-        calls.check_flags(infer=self.infer, profile=self.profile)
+        calls.check_flags(infer=self.infer, profile=self.profile, details=self.details)
         calls.processes(self.jobs)
         if self.mode is not None:
             calls.check_choice("mode", self.mode, *MODES)

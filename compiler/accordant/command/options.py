@@ -100,6 +100,9 @@ def _verify_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "--counterexamples", "show up to N different counterexamples per property (default 1)", 1
     )
     parser.flag("--profile", "prove without the cache, and report where the solver spends its time")
+    parser.flag(
+        "--details", "if the proof fails, print all verdicts and whole states, not a summary"
+    )
     add_inference(parser)
     parser.integer("--seed", "the solver's random seed (default 0)", 0)
     parser.flag("--json", "print the report as JSON")

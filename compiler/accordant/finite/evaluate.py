@@ -107,7 +107,7 @@ def evaluate(term: Term, structure: Structure, environment: Mapping[Var, Value])
             holds = evaluate(condition, structure, environment)
             return evaluate(then if holds else otherwise, structure, environment)
         case Quantified(kind=kind, body=body):
-            inner = _environments(term, structure, environment)
+            inner = environments(term, structure, environment)
             cases = (bool(evaluate(body, structure, one)) for one in inner)
             return all(cases) if kind == "forall" else any(cases)
         case Number(value=number):
@@ -118,13 +118,13 @@ def evaluate(term: Term, structure: Structure, environment: Mapping[Var, Value])
         case AtMost(left=left, right=right):
             return _integer(left, structure, environment) <= _integer(right, structure, environment)
         case Sum(body=body):
-            inner = _environments(term, structure, environment)
+            inner = environments(term, structure, environment)
             return sum(_integer(body, structure, one) for one in inner)
         case Operation(arguments=arguments):
             values = [evaluate(argument, structure, environment) for argument in arguments]
             return _operate(term, values, structure)
         case Join(variables=variables, body=body):
-            inner = _environments(term, structure, environment)
+            inner = environments(term, structure, environment)
             bodies = {tuple(e[v] for v in variables): evaluate(body, structure, e) for e in inner}
             return operations.join(first_value(structure.carriers, term.sort), bodies)
     assert_never(term)
@@ -161,7 +161,7 @@ def _integer(term: Term, structure: Structure, environment: Mapping[Var, Value])
     return cast(int, evaluate(term, structure, environment))
 
 
-def _environments(
+def environments(
     binder: Quantified | Sum | Join, structure: Structure, environment: Mapping[Var, Value]
 ) -> Iterator[dict[Var, Value]]:
     """Yield the environment with each assignment to the variables of a binder."""

@@ -131,6 +131,35 @@ class Picture:
 
 
 @dataclass(frozen=True, slots=True)
+class GraphNode:
+    """A claim in the dependency graph of a proof.
+
+    `needs` are other nodes. `open` has the actions for which it is not proved, and `execution` is
+    the index of a counterexample.
+    """
+
+    name: str
+    kind: str
+    inferred: bool
+    status: str
+    tone: Tone
+    text: str
+    needs: tuple[str, ...]
+    open: tuple[str, ...]
+    execution: int | None
+
+
+@dataclass(frozen=True, slots=True)
+class NextStep:
+    """What to do about a failed proof. `claim` is the one to work on; `lines` are by label."""
+
+    claim: str
+    lines: Mapping[str, tuple[str, ...]]
+    advice: str
+    command: str
+
+
+@dataclass(frozen=True, slots=True)
 class Part:
     """The results on one protocol. `text` has them as the terminal does; `logs` are by title.
 
@@ -150,6 +179,8 @@ class Part:
     spec: Spec | None = None
     text: str = ""
     claims_first: bool = False
+    graph: tuple[GraphNode, ...] = ()
+    next: NextStep | None = None
 
 
 @dataclass(frozen=True, slots=True)

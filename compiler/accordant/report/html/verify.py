@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from accordant.report.html.document import Claim, Execution, Lines, Part, Region, Spec, Tone
 from accordant.report.html.executions import Handlers, broken_step, execution
+from accordant.report.html.proof import graph_of, next_step
 from accordant.report.html.upgrade import with_upgrade
 from accordant.report.text.linearizability import operation_text
 from accordant.report.text.plurals import plural
@@ -76,6 +77,8 @@ def verify_part(data: Data, text: str, spec: str) -> Part:
         executions=tuple(executions.found),
         spec=Spec(data["file"], spec, tuple(_regions(data, claims, handlers))),
         text=text,
+        graph=graph_of(data, executions.index),
+        next=next_step(data),
     )
     return with_upgrade(part, data) if "upgrade" in data else part
 
@@ -284,14 +287,17 @@ class _Executions:
 
     def _steps(self) -> None:
         """Add the steps that do not keep what no execution breaks."""
-        refuted = (o for o in self._data["obligations"] if o["status"] == "refuted")
+        refuted = [o for o in self._data["obligations"] if o["status"] == "refuted"]
+        if (failure := self._data["failure"]) is not None:
+            chosen = failure["name"], failure["action"]
+            refuted.sort(key=lambda o: (o["name"], o["action"]) != chosen)
         for one in [o for o in refuted if o["name"] not in self._shows][:_MOST_STEPS]:
             name = one["name"]
             title = f"{name} does not hold initially"
             if one["action"] is not None:
                 title = f"{one['action']} does not preserve {name}"
             properties = self._data["properties"]
-            searched = next((p["searched"] for p in properties if p["name"] == name), None)
+            searched = any(p["searched"] for p in properties if p["name"] == name)
             self._shows.setdefault(name, len(self.found))
             remarks = [
                 (
@@ -300,7 +306,7 @@ class _Executions:
                 )
             ]
             if searched:
-                remarks.append(f"No execution that violates {name} was found: {searched}.")
+                remarks.append(f"No execution that violates {name} was found.")
             self.found.append(
                 broken_step(
                     one["counterexample"],
@@ -353,7 +359,7 @@ def part_so_far(model: Model, source: Source, results: Sequence[Result]) -> Part
     from accordant.report.text.verify import Verdicts
     from accordant.verdict import report_so_far
 
-    verdicts = Verdicts(model, source.path)
+    verdicts = Verdicts(model, source.path, details=True)
     text = "".join(verdicts.tell(result) for result in results)
     part = verify_part(report_data(report_so_far(model, results), source.path), text, source.text)
     said = f"{plural(len(results), 'verdict')} so far"

@@ -19,7 +19,15 @@ from typing import Final
 
 from accordant.report.html.document import Document
 
-SCRIPTS: Final = ("elements.js", "spec.js", "diagram.js", "execution.js", "claims.js", "main.js")
+SCRIPTS: Final = (
+    "elements.js",
+    "spec.js",
+    "diagram.js",
+    "execution.js",
+    "claims.js",
+    "graph.js",
+    "main.js",
+)
 """The script, in the order in which its files follow each other."""
 
 _WORDS: Final = re.compile(r"\{\{(\w+)\}\}")

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from accordant.frontend import Compiled
 from accordant.inference.find import Found
+from accordant.report.json.proof import failure_data
 from accordant.report.text.infer import question
+from accordant.verdict import Report
 
 
-def inference_data(one: Compiled, found: Found) -> dict[str, object]:
+def inference_data(one: Compiled, found: Found, failed: Report | None = None) -> dict[str, object]:
     """Return the inferred invariants, and why they do not suffice if so."""
     return {
         "file": one.source.path,
@@ -18,4 +20,5 @@ def inference_data(one: Compiled, found: Found) -> dict[str, object]:
         "state": (
             None if found.open is None else "\n".join(question(one, found.broken, found.open))
         ),
+        "failure": None if failed is None else failure_data(failed, one.source.path),
     }

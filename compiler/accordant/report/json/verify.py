@@ -9,6 +9,7 @@ from accordant.diagnostics import Span
 from accordant.model.layout import symbols_in
 from accordant.model.system import Eventuality, Linearizability, Model, Possibility
 from accordant.model.term import Symbol, symbols_of
+from accordant.report.json.proof import checked_data, failure_data, graph_data
 from accordant.report.text.environment import environment
 from accordant.report.text.executions import counterexample_data, trace_data
 from accordant.report.text.instances import ending
@@ -55,6 +56,8 @@ def report_data(report: Report, path: str) -> dict[str, Any]:
             for one in environment(report.model)
         ],
         "inferred": list(report.inferred.names),
+        "graph": graph_data(report),
+        "failure": failure_data(report, path),
         "profile": profile,
         "actions": actions_data(report.model),
         "declarations": list(_declarations(report.model)),
@@ -146,6 +149,7 @@ def _property(report: Report, result: PropertyResult) -> dict[str, Any]:
         "excluded_by": exclusion_data(report.model, result.execution),
         "others": [trace_data(report.model, other.trace) for other in result.others],
         "searched": None,
+        "checked": None,
     }
     match result.execution:
         case Reachable(trace=trace, bound=bound):
@@ -153,6 +157,7 @@ def _property(report: Report, result: PropertyResult) -> dict[str, Any]:
             data["searched"] = bound
         case NotReached(bound=bound):
             data["searched"] = bound
+            data["checked"] = checked_data(result.execution)
         case None:
             pass
     return data

@@ -174,7 +174,7 @@ def counterexample_text(model: Model, found: Counterexample) -> str:
     before = painter.picture(found.before)
     told = painter.told(before)
     title = "before" if found.step is not None else "initial state"
-    parameters = _integer_parameters(model, found.before)
+    parameters = integer_parameters(model, found.before)
     lines = ["where", *_indented(_instance(painter, found.before, parameters))]
     if found.step is None:
         told = [f"{place} = {value}" for place, value in before.places.items()]
@@ -204,14 +204,14 @@ def counterexample_data(model: Model, found: Counterexample) -> Data:
         "step": None if found.step is None else _step(painter, found.step),
         "after": None if found.after is None else _state(painter, found.after),
     }
-    if parameters := _integer_parameters(model, found.before):
+    if parameters := integer_parameters(model, found.before):
         data["parameters"] = dict(parameters)
     if found.after is not None:
         data["changed"] = _changed(painter, found.before, found.after)
     return data
 
 
-def _integer_parameters(model: Model, state: Structure) -> tuple[tuple[str, int], ...]:
+def integer_parameters(model: Model, state: Structure) -> tuple[tuple[str, int], ...]:
     """Return the values of the parameters that the spec uses as integers."""
     symbols = (symbol for sort in model.sorts_of(IntegerSort) for symbol in sort.parameters)
     return tuple((symbol.declared, cast(int, state.functions[symbol][()])) for symbol in symbols)

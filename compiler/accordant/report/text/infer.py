@@ -8,15 +8,20 @@ from typing import TYPE_CHECKING
 
 from accordant.frontend import Compiled
 from accordant.inference.declaration import text_of
+from accordant.report.proof.failure import failure_of
+from accordant.report.text.failure import WIDTH, failure_lines
 from accordant.report.text.plurals import plural
-from accordant.verdict import Counterexample
+from accordant.verdict import Counterexample, Report
 
 if TYPE_CHECKING:
     from accordant.inference.find import Found
 
 
-def inference_text(one: Compiled, found: Found) -> str:
-    """Return the inferred invariants as text that can be pasted into the spec."""
+def inference_text(one: Compiled, found: Found, failed: Report | None = None) -> str:
+    """Return the inferred invariants as text that can be pasted into the spec.
+
+    `failed` is the report on the spec with them, if they do not suffice.
+    """
     name = one.model.name
     if found.complete and not found.invariants:
         return f"# {name} is proved as it is: no invariant is missing.\n"
@@ -24,6 +29,11 @@ def inference_text(one: Compiled, found: Found) -> str:
         count = plural(len(found.invariants), "inferred invariant")
         return f"# {name} is proved with {count}.\n\n{text_of(found.invariants)}"
     lines = [f"# {name} is not proved."]
+    if failed is not None and (failure := failure_of(failed, one.source.path)):
+        lines += (f"# {line}".rstrip() for line in failure_lines(failure, width=WIDTH - 2))
+        if found.invariants:
+            lines += ["", "# These invariants are inductive:", "", text_of(found.invariants)]
+        return "\n".join(lines).rstrip() + "\n"
     if found.invariants:
         enough = f", and suffice for {', '.join(found.proved)}" if found.proved else ""
         lines += [f"# These invariants are inductive{enough}:", "", text_of(found.invariants)]

@@ -7,7 +7,7 @@ outputs of the past. What is as it was initially is not told.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 from typing import Any, TypeAlias, assert_never, cast
@@ -20,6 +20,7 @@ from accordant.finite.naming import Naming
 from accordant.finite.operations import rank
 from accordant.finite.ranges import Range
 from accordant.finite.relative import Pair, Pairs
+from accordant.finite.slicing import Cell
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure
 from accordant.model.layout import (
@@ -88,9 +89,16 @@ class Change:
 class Painter:
     """Draws the states of one model over the same elements."""
 
-    def __init__(self, model: Model, structure: Structure, named: bool = False) -> None:
-        """`named`: see `Naming.of`."""
+    def __init__(
+        self,
+        model: Model,
+        structure: Structure,
+        named: bool = False,
+        only: Collection[Cell] | None = None,
+    ) -> None:
+        """`named`: see `Naming.of`. With `only`, variables without one of these are left out."""
         self.model = model
+        self._only = only
         self.naming = Naming.of(model, structure, named)
         first = initial_structure(model, structure)
         self.initial = self.picture(first)
@@ -115,8 +123,8 @@ class Painter:
         records = (r for r in picture.records if r not in self.initial.records)
         return [*lines, *clocks, *records, *picture.pending]
 
-    def elements(self, structure: Structure) -> list[str]:
-        """Return lines that say which elements there are."""
+    def elements(self, structure: Structure, sorts: Collection[Sort] | None = None) -> list[str]:
+        """Return lines that say which elements there are, of all sorts or of some."""
         naming, lines = self.naming, list[str]()
         for declaration in self.model.sorts:
             sort = declaration.sort
@@ -124,7 +132,7 @@ class Painter:
                 sort in only_of_sets(self.model) or _has_all_pairs(declaration, structure)
             ):
                 continue  # they do not matter, or follow from the threshold
-            if sort == self.model.positions:
+            if sort == self.model.positions or (sorts is not None and sort not in sorts):
                 continue
             computed = isinstance(declaration, ListSort | MapSort)  # their ranges can be large
             names = [] if computed else [naming(sort, e) for e in structure.carriers[sort]]
@@ -190,7 +198,9 @@ class Painter:
         self, stored: Stored, place: str, prefix: Row, structure: Structure, brackets: str = "[]"
     ) -> Iterator[_Entry]:
         if isinstance(stored, StoredMap):
-            for key in map_keys(stored, prefix, structure):
+            for key in dict.fromkeys(
+                (*map_keys(stored, prefix, structure), *self._keys_read(stored, prefix))
+            ):
                 name = self.flat(stored.key, key)
                 if name.startswith("(") and isinstance(stored.key, Product):
                     name = name[1:-1]
@@ -205,8 +215,22 @@ class Painter:
             sorts = next(symbols_in(stored)).arguments
             other = tuple(OTHER if s == INT else v for s, v in zip(sorts, prefix, strict=False))
             default = None if other == prefix else self._value(stored, other, structure)
-            if value != default:
+            if value != default if self._only is None else self._read(stored, prefix):
                 yield place, value, default
+
+    def _read(self, stored: Stored, prefix: Row) -> list[Row]:
+        """Return the rows of the chosen cells that belong to a place."""
+        symbols = {*symbols_in(stored)}
+        rows = (row for symbol, row in self._only or () if symbol in symbols)
+        return [row for row in rows if row[: len(prefix)] == prefix[: len(row)]]
+
+    def _keys_read(self, stored: StoredMap, prefix: Row) -> list[Row]:
+        """Return the keys of a map's chosen cells, including entries that have the default."""
+        if self._only is None:
+            return []
+        end = len(prefix) + len(leaves(stored.key))
+        keys = {row[len(prefix) : end] for row in self._read(stored, prefix) if len(row) >= end}
+        return sorted((key for key in keys if OTHER not in key), key=repr)
 
     def _value(self, stored: Stored, prefix: Row, structure: Structure) -> str:
         match stored:
@@ -244,16 +268,21 @@ class Painter:
 
     # --- histories ------------------------------------------------------------------------
 
+    def signatures(self) -> Iterator[tuple[str, SignatureLayout]]:
+        """Yield the requests, messages and outputs, each with the verb for its records."""
+        yield from (("requested", layout) for layout in self.model.requests)
+        yield from (("sent", layout) for layout in self.model.messages)
+        yield from (("output", layout) for layout in self.model.outputs)
+
+    def recorded(self, history: History, structure: Structure) -> list[Row]:
+        """Return the rows of a history, in the order of the carriers."""
+        return self._below(history.symbol, (), structure)
+
     def _records(self, structure: Structure) -> Iterator[str]:
-        for verb, layouts in (
-            ("requested", self.model.requests),
-            ("sent", self.model.messages),
-            ("output", self.model.outputs),
-        ):
-            for layout in layouts:
-                for history in layout.histories:
-                    for row in self._below(history.symbol, (), structure):
-                        yield f"{verb} {self._record(verb, layout, history, row)}"
+        for verb, layout in self.signatures():
+            for history in layout.histories:
+                for row in self.recorded(history, structure):
+                    yield f"{verb} {self.record(verb, layout, history, row)}"
 
     def _pending(self, structure: Structure) -> Iterator[str]:
         found = []
@@ -269,11 +298,12 @@ class Painter:
                     ranks = _rank(sorts, row, structure)
                     order = sorts[0].name, sorts[1].name, ranks[:2], ranks[pending.position]
                     rounds = [row[loop.columns[0]] for loop in pending.loops if loop.ordered]
-                    text = f"pending {self._record('sent', layout, direct, message)}"
+                    text = f"pending {self.record('sent', layout, direct, message)}"
                     found.append((order, rounds, pending.statement, text))
         return (text for *_, text in sorted(found))
 
-    def _record(self, verb: str, layout: SignatureLayout, history: History, row: Row) -> str:
+    def record(self, verb: str, layout: SignatureLayout, history: History, row: Row) -> str:
+        """Return a row of a history as text, without the verb."""
         sender = self.naming(history.sender, row[0])
         where = f" from {sender}" if verb == "sent" else f" at {sender}"
         if verb == "sent" and history.receiver is not None:

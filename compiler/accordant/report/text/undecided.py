@@ -17,12 +17,22 @@ def undecided(model: Model, results: Sequence[ObligationResult]) -> Iterator[str
     for reason, obligations in reasons.items():
         yield ""
         yield f"not decided: {reason}"
-        yield from (f"  {_question(obligation)}" for obligation in obligations)
+        yield from (f"  {question(obligation)}" for obligation in obligations)
     if any("solver" in reason for reason in reasons):
         yield from _advice(model)
 
 
-def _question(obligation: Obligation) -> str:
+def violation(obligation: Obligation) -> str:
+    """Return the sentence that says that an obligation fails."""
+    if obligation.action is None:
+        return f"{obligation.name} does not hold initially"
+    if obligation.kind == "assertion":
+        return f"{obligation.name} of {obligation.action.name} does not hold"
+    return f"{obligation.action.name} does not preserve {obligation.name}"
+
+
+def question(obligation: Obligation) -> str:
+    """Return an obligation as a question."""
     if obligation.action is None:
         return f"does {obligation.name} hold initially?"
     if obligation.kind == "assertion":

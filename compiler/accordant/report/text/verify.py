@@ -12,7 +12,7 @@ from accordant.model.text import show_condition
 from accordant.report.text.environment import environment
 from accordant.report.text.instances import ending, gaps, seen, skipped
 from accordant.report.text.plurals import plural
-from accordant.report.text.undecided import undecided
+from accordant.report.text.undecided import undecided, violation
 from accordant.verdict import (
     EventualityResult,
     FactProved,
@@ -53,29 +53,56 @@ _SHOWN = 3
 """How many failed obligations are told in full; the others are listed."""
 
 
-def text_report(report: Report, path: str) -> str:
-    """Return the whole report; it ends with one line that says the verdict."""
-    verdicts = Verdicts(report.model, path)
+def text_report(report: Report, path: str, details: bool = False) -> str:
+    """Return the whole report; it ends with one line that says the verdict.
+
+    Without `details`, a failed proof is summarised on one screen.
+    """
+    verdicts = Verdicts(report.model, path, details)
     return "".join(verdicts.tell(result) for result in report.results) + verdicts.rest(report)
 
 
 class Verdicts:
-    """A report that is told as it comes: verdict by verdict, and then the rest of it."""
+    """A report that is told as it comes: verdict by verdict, and then the rest of it.
 
-    def __init__(self, model: Model, path: str) -> None:
-        self._model = model
+    A failed proof gets a summary in place of the list of verdicts. So without `details`, the list
+    is held back until a claim is refuted or all properties are proved.
+    """
+
+    def __init__(self, model: Model, path: str, details: bool = False) -> None:
+        self._model, self._path = model, path
         self._first = f"{path}: {model.name}\n"
         self._section = ""
+        self._holding, self._held = not details, ""
+        self._unproved = {claim.name for claim in model.properties}
+        self._unproved |= {claim.name for claim in model.linearizabilities}
+        self._unproved |= {one.name for action in model.actions for one in action.assertions}
 
     def tell(self, result: Result) -> str:
-        """Return the lines on the next verdict, with a heading where others begin."""
+        """Return the lines that can be printed now, with a heading where others begin."""
         section, lines = self._told(result)
-        before = self._first
-        self._first = ""
         if section != self._section:
             self._section = section
-            before += f"  {section}\n"
-        return before + "".join(f"{line}\n" for line in lines)
+            self._held += f"  {section}\n"
+        self._held += "".join(f"{line}\n" for line in lines)
+        if isinstance(result, PropertyResult) and result.status == "proved":
+            self._unproved.discard(result.property.name)
+        if isinstance(result, FactResult):
+            refuted = isinstance(result.verdict, FactRefuted)
+        else:
+            refuted = result.status in ("refuted", "does not happen")
+        if self._holding and self._unproved and not refuted:
+            return self._title()
+        return self.release()
+
+    def release(self) -> str:
+        """Return the lines that were held back, and hold back no more."""
+        text, self._held, self._holding = self._title() + self._held, "", False
+        return text
+
+    def _title(self) -> str:
+        title, self._first = self._first, ""
+        return title
 
     def _told(self, result: Result) -> tuple[str, Iterator[str]]:
         match result:
@@ -96,9 +123,14 @@ class Verdicts:
 
     def rest(self, report: Report) -> str:
         """Return what comes behind the verdicts; the last line says the one on the whole."""
-        text = self._first + "\n".join(_rest(report)) + "\n"
-        self._first = ""
-        return text
+        if self._holding and report.status in ("not inductive", "unknown"):
+            from accordant.report.proof.failure import failure_of
+            from accordant.report.text.failure import failure_lines
+
+            if failure := failure_of(report, self._path):
+                lines = (*failure_lines(failure, hint=True), "", _conclusion(report))
+                return self._title() + "".join(f"{line}\n" for line in lines)
+        return self.release() + "\n".join(_rest(report)) + "\n"
 
 
 _SECTIONS: Mapping[str, str] = {
@@ -125,13 +157,17 @@ def _rest(report: Report) -> Iterator[str]:
         yield f"  {finding.severity}: {finding.message}"
     yield from _executions(report)
     failed = [result for result in report.obligations if isinstance(result.verdict, Refuted)]
+    answered: set[str] = set()
     for result in failed[:_SHOWN]:
         yield ""
         yield from _failed(report, result)
+        if result.obligation.name not in answered:
+            answered.add(result.obligation.name)
+            yield from _reachability(report, result)
     if len(failed) > _SHOWN:
         yield ""
         yield f"  and {plural(len(failed) - _SHOWN, 'more failed obligation')}:"
-        yield from (f"    {_obligation(result)}" for result in failed[_SHOWN:])
+        yield from (f"    {violation(result.obligation)}" for result in failed[_SHOWN:])
     yield from undecided(model, report.obligations)
     if report.inferred.notes:
         yield ""
@@ -263,19 +299,6 @@ def _counts(report: Report) -> str:
     return f"{total}: {', '.join(parts)}" if parts else total
 
 
-def _obligation(result: ObligationResult) -> str:
-    obligation = result.obligation
-    match obligation.kind:
-        case "initial":
-            return f"{obligation.name} does not hold initially"
-        case "preserved":
-            assert obligation.action is not None
-            return f"{obligation.action.name} does not preserve {obligation.name}"
-        case "assertion":
-            assert obligation.action is not None
-            return f"{obligation.name} of {obligation.action.name} does not hold"
-
-
 def _executions(report: Report) -> Iterator[str]:
     """Tell each execution that refutes something once, and that of a scenario that was asked for.
 
@@ -380,9 +403,8 @@ def _failed(report: Report, result: ObligationResult) -> Iterator[str]:
     from accordant.report.text.executions import counterexample_text
 
     assert isinstance(result.verdict, Refuted)
-    yield f"{_obligation(result)}:"
+    yield f"{violation(result.obligation)}:"
     yield from counterexample_text(report.model, result.verdict.counterexample).splitlines()
-    yield from _reachability(report, result)
 
 
 def _reachability(report: Report, result: ObligationResult) -> Iterator[str]:

@@ -60,7 +60,14 @@ function partView(part, index) {
   );
   const above = make("div", { class: "column" });
   if (part.claims_first) section.append(above);
+  const play = (/** @type {number} */ number) => {
+    show(number);
+    section.querySelector(".tabs")?.scrollIntoView({ block: "start" });
+  };
+  const graph = part.graph.length > 0 && new GraphView(part.graph, part.next?.claim ?? "", play).element;
+  if (part.next) fill(section, [nextStep(part.next), graph]);
   const show = executions(part, index, source, section);
+  if (!part.next) fill(section, [graph]);
   for (const picture of part.pictures) {
     const image = make("img", { alt: picture.title });
     image.src = `data:image/svg+xml,${encodeURIComponent(picture.svg)}`;

@@ -76,6 +76,27 @@
  */
 
 /**
+ * @typedef {object} GraphNode
+ * @property {string} name
+ * @property {string} kind
+ * @property {boolean} inferred
+ * @property {string} status
+ * @property {Tone} tone
+ * @property {string} text
+ * @property {string[]} needs
+ * @property {string[]} open
+ * @property {number | null} execution
+ */
+
+/**
+ * @typedef {object} NextStep
+ * @property {string} claim
+ * @property {Record<string, string[]>} lines
+ * @property {string} advice
+ * @property {string} command
+ */
+
+/**
  * @typedef {object} Part
  * @property {string} title
  * @property {Tone} tone
@@ -90,6 +111,8 @@
  * @property {Spec | null} spec
  * @property {string} text
  * @property {boolean} claims_first
+ * @property {GraphNode[]} graph
+ * @property {NextStep | null} next
  */
 
 /**

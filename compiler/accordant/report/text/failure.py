@@ -1,0 +1,178 @@
+"""A failed proof on one screen: what is proved, what was checked, one open step, and what next."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from textwrap import wrap
+from typing import Final
+
+from accordant.report.proof.failure import Failure
+from accordant.report.proof.graph import Node
+from accordant.report.text.plurals import plural
+from accordant.report.text.relevant import relevant
+from accordant.report.text.undecided import question, violation
+from accordant.verdict import FactProved, ObligationResult, Refuted, Unknown
+
+WIDTH: Final = 100
+HEIGHT: Final = 27
+"""Lines at most. The report's title, its verdict and a blank line make that 30."""
+
+_LABEL: Final = 14
+"""The column in which the text after a label starts."""
+
+_HINT: Final = (
+    "`--details` prints all verdicts and states; `--report FILE` draws the proof's graph."
+)
+
+
+@dataclass(slots=True)
+class _Block:
+    """A label and its items, which fill at most `height` lines. An empty `separator` is a break."""
+
+    label: str
+    items: Sequence[str]
+    height: int
+    separator: str = ";"
+
+    def lines(self, width: int) -> list[str]:
+        """Return the lines. If the items do not fit, the last line counts those left out."""
+        room = width - _LABEL
+        lines = self._packed(self.items, room)
+        for kept in range(min(len(self.items) - 1, self.height * room), 0, -1):
+            if len(lines) <= self.height:
+                break
+            lines = self._packed([*self.items[:kept], f"and {len(self.items) - kept} more"], room)
+        if len(lines) > self.height:  # one item is too long
+            lines = lines[: self.height]
+            lines[-1] = f"{lines[-1][: room - 2]} …"
+        labels = [self.label, *[""] * len(lines)]
+        return [f"  {a:<{_LABEL - 2}}{line}" for a, line in zip(labels, lines, strict=False)]
+
+    def _packed(self, items: Sequence[str], room: int) -> list[str]:
+        lines: list[str] = []
+        for number, item in enumerate(items, 1):
+            item += self.separator * (number < len(items))
+            if lines and self.separator and len(lines[-1]) + len(item) < room:
+                lines[-1] += f" {item}"
+            else:
+                lines += wrap(item, room, break_on_hyphens=False)
+        return lines
+
+
+def failure_lines(failure: Failure, width: int = WIDTH, hint: bool = False) -> list[str]:
+    """Return the summary. With `hint`, it names the options of `verify` that show the rest."""
+    parts: list[_Block | str] = [*_status(failure)]
+    if failure.obligation is not None:
+        parts += ["", *_obligation(failure, failure.obligation, width)]
+    parts += ["", *wrap(f"Next: {failure.advice}", width), f"    {failure.command}"]
+    parts += [_HINT] * hint
+
+    def lines(part: _Block | str) -> list[str]:
+        return [part] if isinstance(part, str) else part.lines(width)
+
+    blocks = [part for part in parts if isinstance(part, _Block)]
+    while sum(len(lines(part)) for part in parts) > HEIGHT:
+        # The state before the step is what the reader has to judge, so it is shortened last.
+        tallest = max(blocks, key=lambda b: len(lines(b)) / (3 if b.label == "before" else 1))
+        if len(lines(tallest)) <= 1:
+            break
+        tallest.height = len(lines(tallest)) - 1
+    return [line for part in parts for line in lines(part)]
+
+
+def _status(failure: Failure) -> Iterator[_Block]:
+    report, nodes = failure.report, sorted(failure.nodes.values(), key=_importance)
+    yield _Block("proved", [*_proved(failure, nodes)] or ["nothing"], 2, ",")
+    if lines := sorted({span.line for span in report.rests_on}):
+        yield _Block("assuming", [f"line {line}" for line in lines], 1, ",")
+    yield _Block("open", [_open(node) for node in nodes if node.status == "open"], 2, ",")
+    yield _Block("blocked", [node.name for node in nodes if node.status == "blocked"], 2, ",")
+    others = [
+        *((r.claim.name, r.status) for r in report.linearizabilities if r.status != "proved"),
+        *((r.possibility.name, r.status) for r in report.possibilities),
+        *((r.eventuality.name, r.status) for r in report.eventualities),
+        *((r.scenario.name, r.status) for r in report.scenarios),
+    ]
+    words = {"holds": "holds in small instances", "unknown": "is undecided"}
+    others.sort(key=lambda other: other[1] != "unknown")
+    yield _Block("also", [f"{name} {words.get(s, s)}" for name, s in others], 1)
+    if report.inferred.reason:
+        yield _Block("inference", [f"gave up: {report.inferred.reason}"], 2)
+    else:
+        yield _Block("inference", report.inferred.notes, 2)
+    yield _Block("checked", [*_checked(failure)], 4, "")
+    notes = [f.message for f in report.findings if f.undecided or f.severity == "error"]
+    notes += (
+        f"the marks of {one.claim.name} do not explain an execution"
+        for one in report.linearizabilities
+        if one.misplaced is not None
+    )
+    yield _Block("note", notes, 2)
+
+
+def _importance(node: Node) -> int:
+    return ("safety", "assertion", "invariant", "fact").index(node.kind)
+
+
+def _proved(failure: Failure, nodes: Sequence[Node]) -> Iterator[str]:
+    """Yield the safety properties by name, and the rest by name or by number."""
+    proved = [node for node in nodes if node.status == "proved" and node.kind != "fact"]
+    yield from (node.name for node in proved if node.kind == "safety")
+    for kind in ("invariant", "assertion"):
+        names = [node.name for node in proved if node.kind == kind and not node.inferred]
+        yield from names if 0 < len(names) <= 3 else [plural(len(names), kind)] * bool(names)
+    if inferred := sum(node.inferred for node in proved):
+        yield plural(inferred, "inferred invariant")
+    facts = {(f.kind, f.name) for f in failure.report.facts if isinstance(f.verdict, FactProved)}
+    facts |= {("fact", n.name) for n in nodes if n.kind == "fact" and n.status == "proved"}
+    if facts:
+        yield plural(len(facts), "quorum fact")
+
+
+def _open(node: Node) -> str:
+    return f"{node.name} ({len(node.open)} obligations)" if len(node.open) > 1 else node.name
+
+
+def _checked(failure: Failure) -> Iterator[str]:
+    """Yield the instances in which no reachable state violates the open claims."""
+    search = failure.search
+    if search is None:
+        yield "no instance: there was no search for a violating execution"
+        return
+    partly = plural(len(search.partial), "instance")
+    if not search.complete:
+        if search.partial:
+            yield f"no instance completely; no violation in the explored parts of {partly}"
+        else:
+            yield f"no instance completely. No execution was found: {search.bound}"
+        return
+    names = failure.searched
+    subject = names[0] if len(names) == 1 else f"{names[0]} and {len(names) - 1} more"
+    rest = f" ({len(search.partial)} more in part)" if search.partial else ""
+    count = plural(len(search.complete), "instance")
+    yield f"{subject}: no violation in any reachable state of {count}{rest}"
+    for instance in sorted(search.complete, key=lambda one: -one.states):
+        yield f"{instance.sizes} ({plural(instance.states, 'state')})"
+
+
+def _obligation(failure: Failure, result: ObligationResult, width: int) -> Iterator[_Block | str]:
+    obligation, verdict = result.obligation, result.verdict
+    node = failure.nodes[obligation.name]
+    title = question(obligation) if isinstance(verdict, Unknown) else f"{violation(obligation)}:"
+    yield from wrap(title, width)
+    claim = node.text.removeprefix(f"{node.kind} {node.name}:").strip()
+    if claim:
+        yield _Block("inferred" if node.span is None else f"line {node.span.line}", [claim], 5)
+    if isinstance(verdict, Unknown):
+        yield _Block("", [f"not decided: {verdict.reason}"], 2)
+    if not isinstance(verdict, Refuted):
+        return
+    shown = relevant(failure.model, obligation, verdict.counterexample)
+    yield _Block("where", shown.where, 3)
+    yield _Block("before" if shown.step else "state", shown.before or ["any state"], 12)
+    if obligation.action is not None:
+        span = obligation.action.span if obligation.action.handler.startswith("on_") else None
+        yield _Block("step", [shown.step + ("" if span is None else f"  (line {span.line})")], 2)
+    yield _Block("after", shown.after, 4)
+    yield _Block("false for", shown.instance, 2, ",")

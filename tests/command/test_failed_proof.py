@@ -1,0 +1,230 @@
+"""The summary of a failed proof: one screen, one open step, and a command that works."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.api import inferred, proof
+from accordant.frontend import compile_file
+from accordant.inference.declaration import Declaration
+from accordant.inference.find import Found
+from accordant.prove.verify import VerifyOptions, verify
+from accordant.report.text.verify import text_report
+from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
+from msgspec.structs import replace
+
+from tests.command.running import ONCE, run
+from tests.infer.specimens import REGISTRATION
+
+QUICK = ("--jobs", "1", "--search", "0.2")
+HURRIED = {"search": 0.2, "infer_time": 5, "timeout": 8, "jobs": 1, "cache": False}
+
+CHAIN = """\
+protocol Chain
+
+request Go
+message First
+message Second
+message Noise
+
+role Node never crashes:
+    began: bool
+    done: bool
+    chatty: bool
+
+    on request Go:
+        began := true
+        broadcast First to Node
+
+    on First:
+        chatty := true
+        broadcast Second to Node
+        broadcast Noise to Node
+
+    on Second: done := true
+
+safety caused: forall n: Node: n.done implies requested Go
+safety noisy: forall n: Node: n.chatty implies sent Noise from n
+invariant second: sent Second implies requested Go  # lacks a lemma about First
+invariant noise: sent First implies sent Noise or exists n: Node: n.began or not n.began
+"""
+
+LEMMA = Declaration("granted", "invariant granted:\n    sent Granted(_) implies sent Apply(_)\n")
+
+
+def spec(text, name="spec.accord"):
+    Path(name).write_text(text, "utf-8")
+    return name
+
+
+def fits(text):
+    lines = text.splitlines()
+    said = [line for line in lines if line.strip(" #")]
+    return len(lines) <= 30 and max(map(len, lines)) <= 100 and len({*said}) == len(said)
+
+
+def command_in(text):
+    (line,) = re.findall(r"(?m)^#? {4,5}accordant (.*)$", text)
+    return shlex.split(line)
+
+
+def give_up(monkeypatch, reason, lemmas=(LEMMA,)):
+    """Make inference fail with some true lemmas, and the step that they leave open."""
+
+    def find(model, *_):
+        report = verify(model, VerifyOptions(search=False))
+        result = next(r for r in report.obligations if isinstance(r.verdict, Refuted))
+        step = replace(result.verdict.counterexample, after=None)
+        return Found(lemmas, False, reason, result.obligation.name, step)
+
+    monkeypatch.setattr("accordant.inference.portfolio.find_with_rivals", find)
+    monkeypatch.setattr("accordant.api.infer.find_with_rivals", find, raising=False)
+
+
+def test_written_invariants_that_are_not_inductive():
+    result = run("verify", spec(CHAIN), "--no-infer", *QUICK)
+    assert result.code == 1
+    assert fits(result.out)
+    lines = result.out.splitlines()
+    assert lines[:4] == [
+        "spec.accord: Chain",
+        "  proved      noisy, noise",
+        "  open        second",
+        "  blocked     caused",
+    ]
+    start = lines.index("Node.on_first does not preserve second:")
+    assert lines[start + 1 : start + 6] == [
+        "  line 26     sent Second implies requested Go",
+        "  where       Node: n1",
+        "  before      not requested Go at n1; sent First from n1 to every Node",
+        "  step        n1: on First from n1  (line 17)",
+        "  after       sent Second from n1 to every Node",
+    ]
+
+
+@pytest.mark.parametrize("name", ["two words; $x.accord", "./-dash.accord"])
+def test_the_next_command_works_as_printed(name):
+    words = command_in(run("verify", spec(REGISTRATION, name), "--no-infer", *QUICK).out)
+    assert words[0] == "infer"
+    assert run(*words).code == 0
+
+
+def test_details_list_all_verdicts_and_the_whole_state():
+    out = run("verify", spec(CHAIN), "--no-infer", "--details", *QUICK).out
+    assert re.search(r"\n    noise +proved\n", out)
+    assert "  * n1.chatty = true  (was false)" in out
+    assert out.count("Is a violation of second reachable?") == 1
+
+
+def test_the_json_has_the_graph_and_the_failure():
+    (data,) = json.loads(run("verify", spec(CHAIN), "--no-infer", "--json", *QUICK).out)
+    graph = {node["name"]: (node["status"], node["needs"], node["open"]) for node in data["graph"]}
+    assert graph["caused"] == ("blocked", ["second"], [])
+    assert graph["second"] == ("open", [], ["Node.on_first"])
+    assert (data["failure"]["name"], data["failure"]["action"]) == ("second", "Node.on_first")
+    assert data["failure"]["command"] == "accordant infer spec.accord"
+    assert accordant.verify("once.accord").data["failure"] is None
+
+
+@pytest.mark.parametrize("seconds", [60.0, 0.0], ids=["verified again", "no time left"])
+@pytest.mark.parametrize("reason", ["time ran out", "the search made no progress"])
+def test_inference_that_gives_up(monkeypatch, reason, seconds):
+    with monkeypatch.context() as patch:
+        give_up(patch, reason)
+        patch.setattr(inferred, "_ATTEMPT_SECONDS", seconds)
+        result = accordant.verify(spec(REGISTRATION), **HURRIED)
+    assert (result.status, result.data["inferred"]) == ("not inductive", [])
+    assert fits(result.text)
+    assert "  proved      1 inferred invariant\n  open        one_owner\n" in result.text
+    assert f"  inference   gave up: {reason}\n" in result.text
+    assert result.text.count("does not preserve") == 1
+    assert "sent Apply(_)" not in result.text
+    assert [n["name"] for n in result.data["graph"] if n["inferred"]] == ["granted"]
+    assert ("--timeout" in command_in(result.text)) == (reason == "time ran out")
+    assert run(*command_in(result.text)).code == 0
+
+
+def test_an_invariant_that_only_needs_inferred_lemmas_is_proved(monkeypatch):
+    lemma = Declaration("first", "invariant first:\n    sent First implies requested Go\n")
+    give_up(monkeypatch, "time ran out", (lemma,))
+    text = CHAIN + "safety begun: forall n: Node: n.done implies exists m: Node: m.began\n"
+    result = accordant.verify(spec(text), **HURRIED)
+    graph = {node["name"]: node for node in result.data["graph"]}
+    assert [name for name, node in graph.items() if node["status"] != "proved"] == ["begun"]
+    assert "first" in graph["second"]["needs"]
+    assert result.claim("second").status == "proved"
+    assert result.status == "not inductive"
+
+
+def test_infer_starts_with_the_summary_and_can_still_be_pasted(monkeypatch):
+    give_up(monkeypatch, "the search made no progress")
+    result = run("infer", spec(REGISTRATION), "--jobs", "1", "--no-cache")
+    summary, _, rest = result.out.partition("\n\n")
+    assert result.code == 3
+    assert fits(summary)
+    assert "# Applicant.on_granted does not preserve one_owner:" in summary
+    assert rest.endswith(LEMMA.text)
+    assert compile_file(Path(spec(REGISTRATION + result.out))).model.properties[1].name == "granted"
+
+
+def failed(text):
+    return verify(compile_file(Path(spec(text))).model, VerifyOptions(search=False))
+
+
+def test_the_largest_of_the_checked_instances_are_named():
+    report = failed(REGISTRATION)
+    complete = tuple(Explored(f"{n} Applicant", 1000**n) for n in range(1, 6))
+    search = NotReached("…", complete, (Skipped("6 Applicant", "time"),))
+    report = replace(report, properties=(replace(report.properties[0], execution=search),))
+    assert text_report(report, "spec.accord").splitlines()[3:7] == [
+        "  checked     one_owner: no violation in any reachable state of 5 instances (1 more in part)",
+        "              5 Applicant (1,000,000,000,000,000 states)",
+        "              4 Applicant (1,000,000,000,000 states)",
+        "              and 3 more",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("reason", "option"), [("the solver gave up", "--profile"), ("out of time", "--timeout")]
+)
+def test_an_undecided_obligation(reason, option):
+    report = failed(REGISTRATION)
+    results = tuple(
+        replace(r, verdict=Unknown(reason)) if isinstance(r.verdict, Refuted) else r
+        for r in report.obligations
+    )
+    text = text_report(replace(report, obligations=results), "spec.accord")
+    assert "does Applicant.on_granted preserve one_owner?" in text
+    assert f"not decided: {reason}" in text
+    assert option in command_in(text)
+    assert run(*command_in(text), *QUICK, "--no-infer").code == 1
+
+
+def test_long_names_and_a_large_state_still_fit():
+    names = [f"a_variable_with_a_rather_long_name_{i}" for i in range(40)]
+    text = "protocol Wide\nrequest Go\nrole Node never crashes:\n    done: bool\n"
+    text += "".join(f"    {name}: bool\n" for name in names)
+    text += f"    on request Go when {' and '.join(names)}: done := true\n"
+    text += (
+        f"safety idle: forall n: Node: not ({' and '.join(f'n.{x}' for x in names)} and n.done)\n"
+    )
+    text += "".join(f"invariant {x}_idle: forall n: Node: not (n.done and n.{x})\n" for x in names)
+    out = text_report(failed(text), "spec.accord")
+    assert fits(out)
+    assert re.search(r"and \d+ more\n  step ", out)
+
+
+def test_verdicts_that_were_held_back_are_printed_on_interrupt(monkeypatch):
+    def interrupted(one, settings, pool, call, tell):
+        tell(verify(one.model, VerifyOptions()).properties[0])
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(proof, "prove", interrupted)
+    result = run("verify", spec(ONCE), "--no-cache")
+    assert result.code == 130
+    assert re.search(r"one_value +proved", result.out)

@@ -1,0 +1,66 @@
+"""A slice is enough: whatever the rest of the state is, the step violates the claim."""
+
+from __future__ import annotations
+
+import random
+from dataclasses import replace
+
+import pytest
+from accordant.finite.evaluate import carrier, evaluate, table_rows
+from accordant.finite.slicing import slice_of
+from accordant.finite.successors import apply
+from accordant.model.term import BOOL
+from accordant.prove.verify import VerifyOptions, verify
+from accordant.report.text.relevant import relevant
+from accordant.verdict import Refuted
+
+from tests.compiling import compile_spec, compile_text
+
+
+def failures(model):
+    for result in verify(model, VerifyOptions(search=False, instances=False)).obligations:
+        if isinstance(result.verdict, Refuted):
+            yield result.obligation, result.verdict.counterexample
+
+
+def scrambled(model, state, kept, chance):
+    """Return a state with random values in all mutable cells but those `kept`."""
+    relations, functions = dict(state.relations), dict(state.functions)
+    for symbol in (s for s in model.symbols if s.mutable):
+        free = [row for row in table_rows(state, symbol) if (symbol, row) not in kept]
+        if symbol.result == BOOL:
+            relations[symbol] = relations[symbol] ^ {row for row in free if chance.random() < 0.5}
+        else:
+            values = carrier(state, symbol.result)
+            functions[symbol] = {**functions[symbol], **{r: chance.choice(values) for r in free}}
+    return replace(state, relations=relations, functions=functions)
+
+
+@pytest.mark.parametrize("name", ["election", "consensus", "german", "consistent_broadcast"])
+def test_the_rest_of_the_state_does_not_matter(name):
+    model, chance = compile_spec(f"tests/infer/protocols/{name}.accord").model, random.Random(0)
+    claims, changed = {p.name: p.formula for p in model.properties}, 0
+    for obligation, found in failures(model):
+        action, arguments, claim = found.step.action, found.step.arguments, claims[obligation.name]
+        kept = slice_of(claim, found.before, action, arguments, found.after).before
+        for _ in range(20):
+            other = scrambled(model, found.before, kept, chance)
+            changed += other.fingerprint() != found.before.fingerprint()
+            assert evaluate(action.guard, other, arguments)
+            assert not evaluate(claim, apply(model, action, other, arguments), {})
+    assert changed >= 20
+
+
+def test_an_assertion_about_a_default_entry_of_a_map_with_integer_keys():
+    model = compile_text("""\
+        protocol Stock
+        request Take(item: int)
+        role Shop single never crashes:
+            count: map int to int
+            other: int
+            on request Take(item) when item = 7 and count[item] >= 0:
+                assert count[item] > 0
+                other := 1
+    """).model
+    ((obligation, found),) = failures(model)
+    assert relevant(model, obligation, found).before == ("s1.count[7] = 0",)
