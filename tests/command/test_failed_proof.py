@@ -182,7 +182,7 @@ def test_the_largest_of_the_checked_instances_are_named():
     search = NotReached("…", complete, (Skipped("6 Applicant", "time"),))
     report = replace(report, properties=(replace(report.properties[0], execution=search),))
     assert text_report(report, "spec.accord").splitlines()[3:7] == [
-        "  checked     one_owner: no violation in any reachable state of 5 instances (1 more in part)",
+        "  checked     one_owner holds in all reachable states of 5 instances (1 more in part)",
         "              5 Applicant (1,000,000,000,000,000 states)",
         "              4 Applicant (1,000,000,000,000 states)",
         "              and 3 more",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from textwrap import wrap
+from textwrap import shorten, wrap
 from typing import Final
 
 from accordant.report.proof.failure import Failure
@@ -145,13 +145,15 @@ def _checked(failure: Failure) -> Iterator[str]:
         if search.partial:
             yield f"no instance completely; no violation in the explored parts of {partly}"
         else:
-            yield f"no instance completely. No execution was found: {search.bound}"
+            yield shorten(f"No execution was found: {search.bound}", 160, placeholder=" …")
         return
     names = failure.searched
-    subject = names[0] if len(names) == 1 else f"{names[0]} and {len(names) - 1} more"
+    subject = (
+        f"{names[0]} holds" if len(names) == 1 else f"{names[0]} and {len(names) - 1} more hold"
+    )
     rest = f" ({len(search.partial)} more in part)" if search.partial else ""
     count = plural(len(search.complete), "instance")
-    yield f"{subject}: no violation in any reachable state of {count}{rest}"
+    yield f"{subject} in all reachable states of {count}{rest}"
     for instance in sorted(search.complete, key=lambda one: -one.states):
         yield f"{instance.sizes} ({plural(instance.states, 'state')})"
 
