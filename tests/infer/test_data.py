@@ -7,7 +7,7 @@ import pytest
 from accordant.deadline import Deadline, limited
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.find import Options, find
+from accordant.inference.find import find
 from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.candidate import GUARDED, PLAIN
 from accordant.inference.numeric.frames import Samples
@@ -19,6 +19,7 @@ from accordant.inference.printing.declare import declarations
 from accordant.model.validate import validate
 
 from tests.compiling import ROOT
+from tests.infer.patiently import infer
 from tests.infer.specimens import random_lemmas, smallest
 from tests.infer.test_integers import compiled, printed_truths, statuses
 
@@ -48,11 +49,11 @@ def bodies(found):
 
 
 @pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=[pytest.mark.slow] * (name in SLOW)) for name in PATHS]
+    "name", [pytest.param(name, marks=[pytest.mark.ci] * (name in SLOW)) for name in PATHS]
 )
 def test_it_is_proved_from_safety_alone(name):
     one = compiled(PATHS[name].read_text())
-    found = find(one.model, Options(seconds=300.0))
+    found = infer(one.model)
     assert found.complete, found.reason
     assert found.invariants
     assert statuses(one, found) == {"proved"}

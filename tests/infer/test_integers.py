@@ -1,6 +1,7 @@
 """Inference for specs with integers: what it proves, and that what it prints can be read back."""
 
 import re
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -24,11 +25,12 @@ from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.grouping import meanings
 from accordant.model.term import INT, Apply, Arithmetic, Sort, Sum, Symbol, Var, conjunction
 from accordant.model.validate import validate
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.prove.verify import verify
 
 from tests.compiling import ROOT
 from tests.end_to_end.declarations import WITH_INTEGERS
 from tests.end_to_end.specs import specs
+from tests.infer.patiently import CHECK, infer
 from tests.infer.specimens import random_lemmas, smallest
 
 FOLDER = ROOT / "tests/infer/integers"
@@ -44,7 +46,7 @@ def compiled(text):
 
 
 def statuses(one, found, only=()):
-    options = VerifyOptions(search=False, instances=False, only=only)
+    options = replace(CHECK, only=only)
     report = verify(extended(one, found.invariants).model, options)
     return {result.status for result in report.properties}
 
@@ -55,13 +57,13 @@ def statuses(one, found, only=()):
 @pytest.mark.parametrize("name", NAMES)
 def test_it_is_proved_from_safety_alone(name):
     one = compiled(text_of(name))
-    found = find(one.model, Options(seconds=300.0))
+    found = infer(one.model)
     assert found.complete, found.reason
     assert found.invariants
     assert statuses(one, found) == {"proved"}
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_an_integer_beside_paxos_does_not_keep_it_from_being_proved():
     text = (ROOT / "specs/paxos.accord").read_text()
     text = re.sub(r"(?m)^(invariant|fact|scenario) .*\n(?:(?: .*)?\n)*", "", text)
@@ -74,7 +76,7 @@ role Meter single:
 safety counted: Meter.pings >= 0
 """
     )
-    found = find(one.model, Options(seconds=600.0))
+    found = infer(one.model)
     assert found.complete, found.reason
     assert statuses(one, found) == {"proved"}
 

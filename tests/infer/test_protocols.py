@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 from accordant.api.inferred import extended
-from accordant.inference.find import Options, find
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.prove.verify import verify
 
 from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec
+from tests.infer.patiently import CHECK, infer
 
 QUICK = {
     "barrier",  # each value of a counter has a next one
@@ -23,22 +23,20 @@ FILES = [path.stem for path in sorted((ROOT / "tests/infer/protocols").glob("*.a
 
 @pytest.mark.parametrize(
     "name",
-    [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in FILES],
+    [name if name in QUICK else pytest.param(name, marks=pytest.mark.ci) for name in FILES],
 )
 def test_it_is_proved_from_safety_alone(name: str) -> None:
     one = compile_spec(f"tests/infer/protocols/{name}.accord")
-    found = find(one.model, Options(seconds=600.0))
+    found = infer(one.model)
     assert found.complete, found.reason
-    report = verify(
-        extended(one, found.invariants).model, VerifyOptions(search=False, instances=False)
-    )
+    report = verify(extended(one, found.invariants).model, CHECK)
     assert {result.status for result in report.properties} == {"proved"}
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "name", ["previous/multi_paxos_1", "reliable_broadcast", "shard_transfer", "three_phase_commit"]
 )
 def test_a_spec_of_the_library_is_proved_without_its_invariants(name: str) -> None:
     one = bare(ROOT / f"specs/{name}.accord")
-    assert verdict(one, find(one.model, Options(seconds=600.0))) == "proved"
+    assert verdict(one, infer(one.model)) == "proved"
