@@ -68,6 +68,11 @@ class _Expired(BaseException):
     """Unwinds the work of the innermost `limited`, as `KeyboardInterrupt` would."""
 
 
+class _Cancelled(BaseException):
+    """Unwinds the work of `unless`, through any `limited` inside it."""
+
+
+_cancel: ContextVar[threading.Event | None] = ContextVar("cancel", default=None)
 _limit: ContextVar[Deadline | None] = ContextVar("limit", default=None)
 _last_resort: ContextVar[Callable[[], None] | None] = ContextVar("last resort", default=None)
 
@@ -124,6 +129,39 @@ def limited(seconds: float | None, work: Callable[[], _Result]) -> _Result:
         finally:
             watchdog.stop()
             signal.signal(signal.SIGVTALRM, outer or signal.SIG_DFL)
+
+
+def unless(event: threading.Event, work: Callable[[], _Result]) -> _Result | None:
+    """Return the result of `work`, or interrupt it and return None once `event` is set.
+
+    The work is interrupted as by `limited`, and only inside one that has a limit.
+    """
+    if (
+        threading.current_thread() is not threading.main_thread()
+        or not hasattr(signal, "pthread_kill")
+        or not isinstance(signal.getsignal(signal.SIGVTALRM), _Watchdog)
+    ):
+        return work()
+    finished = threading.Event()
+
+    def watch() -> None:
+        while not finished.wait(5 * _RETRY):
+            if event.is_set():
+                signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGVTALRM)
+
+    watcher = threading.Thread(target=watch, name="cancellation", daemon=True)
+    watcher.start()
+    try:
+        try:
+            _cancel.set(event)
+            return work()
+        finally:
+            _cancel.set(None)
+    except _Cancelled:
+        return None
+    finally:
+        finished.set()
+        watcher.join()
 
 
 def in_threads(count: int, works: Sequence[Callable[[], _Result]]) -> list[_Result]:
@@ -187,6 +225,10 @@ class _Watchdog(threading.Thread):
         self.join()
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
+        event = _cancel.get()
+        if event is not None and event.is_set() and frame is not None and _may_interrupt(frame):
+            _cancel.set(None)
+            raise _Cancelled
         if self._due.remaining <= 0 and frame is not None and _may_interrupt(frame):
             raise _Expired
 
@@ -198,7 +240,7 @@ def _may_interrupt(frame: FrameType) -> bool:
     """
     error = sys.exception()
     while error is not None:
-        if isinstance(error, _Expired | KeyboardInterrupt):
+        if isinstance(error, _Expired | _Cancelled | KeyboardInterrupt):
             return False
         error = error.__context__
     package = frame.f_globals.get("__name__", "").partition(".")[0]

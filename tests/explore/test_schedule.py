@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from itertools import islice
+from dataclasses import replace
 from pathlib import Path
 
 import accordant
 from accordant.frontend import compile_file
+from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import (
     Ending,
     ExploreOptions,
@@ -16,10 +17,11 @@ from accordant.modelcheck.explicit.exhaustive import (
     Visited,
     instances,
 )
-
-from tests.compiling import ROOT
+from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.replay import violations
 
 OVERSOLD = Path(__file__).parent / "lists/oversold.accord"
+TERMS = Path(__file__).parents[2] / "benchmarks/broken/terms_broken.accord"
 
 
 def result(turn: Turn, ending: Ending, states: int = 1) -> Seen:
@@ -32,18 +34,38 @@ def test_a_shallow_bug_that_needs_longer_lists_is_found() -> None:
     assert not found.instances[0].complete
 
 
-def test_unfinished_probes_are_searched_again_in_order() -> None:
+def test_unfinished_probes_are_repeated_for_longer_and_then_searched_in_order() -> None:
     model = compile_file(OVERSOLD).model
     sizes = {"Client": 1, "Sku": 1, "list Line": 1}
     schedule, taken = Schedule(model, ExploreOptions(sizes, 600.0)), []
     for turn in schedule.turns():
-        taken.append((turn.number, turn.probe is not None))
+        taken.append(turn)
         done = turn.number == 0 or (turn.number == 1 and turn.probe is None)
         schedule.record(turn, result(turn, "done" if done else "time", 9 if turn.probe else 5))
-    assert taken == [*((number, True) for number in range(6)), (1, False), (2, False)]
+    assert [(turn.number, turn.probe) for turn in taken[:6]] == [
+        (number, taken[0].probe) for number in range(6)
+    ]
+    lengths = [turn.probe for turn in taken if turn.number == 3]
+    assert len(lengths) > 1
+    assert lengths == sorted(set(lengths))
+    assert [(turn.number, turn.probe) for turn in taken[-2:]] == [(1, None), (2, None)]
     found = schedule.summary()
     assert found.ending == "time"
     assert [(v.complete, v.states) for v in found.visited[:3]] == [(True, 9), (True, 5), (False, 9)]
+
+
+def test_unfinished_lean_instances_do_not_keep_the_search_from_being_done() -> None:
+    model = compile_file(TERMS).model
+    sizes = {"Server": 2, "Command": 2}
+    planned, lean = [*instances(model, sizes)], 0
+    schedule = Schedule(model, ExploreOptions(sizes, 600.0))
+    for turn in schedule.turns():
+        lean += turn.scope not in planned
+        done = turn.probe is None or turn.number == 0
+        schedule.record(turn, replace(result(turn, "done" if done else "time"), seconds=1.0))
+    found = schedule.summary()
+    assert lean
+    assert (found.ending, [v.scope for v in found.visited]) == ("done", planned)
 
 
 def test_an_interrupt_ends_the_probes() -> None:
@@ -53,11 +75,51 @@ def test_an_interrupt_ends_the_probes() -> None:
     assert (len(schedule.seen), schedule.summary().ending) == (2, "interrupted")
 
 
-def test_no_probes_without_lists_or_growth_or_when_resuming() -> None:
-    plain = compile_file(ROOT / "specs/two_phase_commit.accord").model
-    turns = [*islice(Schedule(plain, ExploreOptions(seconds=600.0)).turns(), 5)]
-    assert [(t.scope, t.probe) for t in turns] == [(s, None) for s in islice(instances(plain), 5)]
-    lists = compile_file(OVERSOLD).model
-    fixed = ExploreOptions(dict(next(instances(lists)).sizes))
+def test_no_probes_without_growth_or_when_resuming() -> None:
+    model = compile_file(OVERSOLD).model
+    fixed = ExploreOptions(dict(next(instances(model)).sizes))
     for options in (fixed, ExploreOptions(resume=True)):
-        assert next(Schedule(lists, options).turns()).probe is None
+        assert next(Schedule(model, options).turns()).probe is None
+
+
+def test_no_time_goes_to_instances_in_which_nothing_can_fail() -> None:
+    found = accordant.explore(TERMS, time=600)
+    assert found.violated == "one_history"
+    assert min(instance.sizes["Command"] for instance in found.instances) == 2
+
+
+def test_given_sizes_are_explored_and_said_to_be_too_small() -> None:
+    found = accordant.explore(TERMS, size="Server=1,Command=1,Term=2,Index=2")
+    assert (found.status, found.data["too_small_for"]) == ("holds", {"one_history": {"Command": 2}})
+    assert "one_history cannot fail in the fully explored instances" in found.text
+    assert "needs at least 2 Command" in found.text
+
+
+def test_a_probe_finds_a_bug_below_the_levels_that_it_can_finish(monkeypatch) -> None:
+    model = compile_file(TERMS).model
+    (scope,) = instances(model, {"Server": 2, "Command": 2, "Term": 3, "Index": 2})
+    turn = Turn(0, scope, 600.0, 300.0, induction=True)
+    monkeypatch.setattr(exhaustive, "look", lambda *arguments: result(turn, "time"))
+    monkeypatch.setattr(Sweep, "shortest", lambda self, found, seconds: (scope, found))
+    seen = turn.take(model, ExploreOptions())
+    assert (seen.ending, seen.inductive, seen.visited.complete) == ("broken", False, False)
+    assert "one_history" in violations(model, seen.found.trace)
+    assert seen.found.bound.endswith("no single step can be removed")
+
+
+def test_assumptions_that_allow_only_small_instances_are_not_vacuous(tmp_path) -> None:
+    path = tmp_path / "alone.accord"
+    path.write_text(
+        """protocol Alone
+request Go
+role Node:
+    const first: Node
+    durable on_duty: bool
+    on request Go: on_duty := true
+assume alone: forall n, m: Node: n.first = m
+safety one: forall a, b: Node: a.on_duty and b.on_duty implies a = b
+"""
+    )
+    found = accordant.explore(path)
+    assert found.status == "holds"
+    assert [i.sizes for i in found.instances if i.states] == [{"Node": 1}]

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -17,13 +17,14 @@ from typing import TYPE_CHECKING
 from msgspec import structs
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, time_left
+from accordant.deadline import Deadline, time_left, unless
 from accordant.diagnostics import Source, SpecError
 from accordant.finite.successors import apply
 from accordant.frontend import Compiled, compile_source
 from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Model
 from accordant.modelcheck.background import Beside
+from accordant.modelcheck.needs import counterexample_sizes
 from accordant.prove.linearizable import Tell, with_objects
 from accordant.prove.unfinished import report_in_time
 from accordant.prove.verify import Progress, VerifyOptions, verify
@@ -52,7 +53,13 @@ _ONE = r"(#[^\r\n]*\n)?(invariant|fact) {name}:[^\r\n]*\n( [^\r\n]*\n)*"
 """One declaration, and nothing else."""
 
 INFER_SECONDS = 240.0
-"""Seconds for which invariants are looked for if nobody says how long."""
+"""Seconds for which invariants are looked for if only the search for executions is limited."""
+
+_RESERVE = 0.1
+"""The share of the time limit that is kept for checking what the searches have found."""
+
+_APART = 100_000
+"""How far the seeds of attempts at inference are from each other; those of rivals lie between."""
 
 _GLANCE = 2.0
 """Seconds for which executions are looked for before invariants are, for all properties."""
@@ -140,7 +147,7 @@ def verify_with_found(
     Those that were found before are used at once. What an execution refutes needs none, so there is
     a quick look for one first. For what is neither proved nor refuted then, invariants are looked
     for, so many `seconds` at most, and executions beside that, as long as the options say. What is
-    found first ends the other search.
+    found first ends the other search. Inference that gives up early starts again with another seed.
     """
     if one.model.linearizabilities and options.objects:
 
@@ -178,14 +185,17 @@ def _verify_with_found(
         quick = replace(options, glance=max(_LEAST, _GLANCE / max(1, wanted)))
     report = verify(one.model, quick, progress, waiting)
     inferred = Inferred()
-    seconds = min(seconds, time_left())
+    usable = time_left() - min(_RESERVE * options.timeout, time_left() / 2)
+    seconds = min(seconds, usable)
     unproved = [result for result in report.properties if result.status == "unknown"]
     if unproved and report.status not in ("refuted", "vacuous") and seconds >= _LEAST:
         names = [result.property.name for result in unproved if result.execution is not None]
-        until = Deadline(min(time_left(), options.search_seconds))
-        with Beside(one.model, names, until.remaining) as search:
-            found = find_beside(one, options, search, progress, seconds)
+        searching = min(usable, max(options.search_seconds, seconds if options.endless else 0))
+        until = Deadline(min(time_left(), searching + _LEAST))  # for the search's last answers
+        hints = counterexample_sizes(one.model, report.obligations)
+        with Beside(one.model, names, searching, hints, options.endless) as search:
             open_ = {result.property.name for result in unproved}
+            found = _attempts(one, options, search, progress, seconds, open_)
             if found is not None and (found.complete or open_ <= {*found.proved}):
                 complete = _verify_with(one, found.invariants, options, progress)
                 if _is_proved(complete):
@@ -298,6 +308,32 @@ def _with_answers(report: Report, answers: Mapping[str, Reachable | NotReached])
     return structs.replace(report, properties=properties)
 
 
+def _attempts(
+    one: Compiled,
+    options: VerifyOptions,
+    search: Beside,
+    progress: Progress,
+    seconds: float,
+    wanted: Set[str],
+) -> Found | None:
+    """Infer with one seed after another while `search` runs; return the best result.
+
+    Which lemmas come first is a matter of luck, and some lead nowhere. See also `find_beside`.
+    """
+    deadline = Deadline(seconds)
+    best = find_beside(one, options, search, progress, seconds)
+    first = max(_LEAST, seconds - deadline.remaining)
+    while best is not None and not (best.complete or wanted <= {*best.proved}):
+        if search.has_ended or deadline.remaining < first:
+            break
+        # The cache would make it start from the lemmas that have led nowhere.
+        options = replace(options, seed=options.seed + _APART, cache=None)
+        found = find_beside(one, options, search, progress, deadline.remaining)
+        if found is None or found.complete or len(found.proved) > len(best.proved):
+            best = found
+    return best
+
+
 class _Refuted(Exception):
     """An execution that breaks a claim was found meanwhile, so no invariant is needed."""
 
@@ -306,8 +342,9 @@ def find_beside(
     one: Compiled, options: VerifyOptions, search: Beside, progress: Progress, seconds: float
 ) -> Found | None:
     """Infer invariants; return None as soon as `search` has a counterexample."""
+    told = _until_found(search, progress)  # for where inference cannot be interrupted
     try:
-        return _find(one, options, _until_found(search, progress), seconds)
+        return unless(search.found, lambda: _find(one, options, told, seconds))
     except _Refuted:
         return None
 

@@ -75,7 +75,8 @@ def prove(
     options = options_of(settings, pool, only, search)
     with interruptible(give_up=None):
         with budget(settings.timeout) as deadline:
-            report = verify_with_found(one, options, call.advance, infer_seconds(settings), tell)
+            seconds = infer_seconds(settings, settings.timeout)
+            report = verify_with_found(one, options, call.advance, seconds, tell)
             if not options.only or report.rests_on:
                 call.advance(1, 1, "checking the delays against the assumptions")
                 report = with_delays(report, one, options.cache)
@@ -101,7 +102,8 @@ def options_of(
         only=only,
         cache=Cache(directory) if cached else None,
         search=search,
-        search_seconds=settings.search,
+        search_seconds=_search_seconds(settings),
+        endless=settings.search is None,
         crew=pool,
         liveness_states=settings.liveness_states,
     )
@@ -214,7 +216,7 @@ def _with_more(report: Report, options: Settings, progress: Callable[[str], None
         from accordant.api.alternatives import with_others
 
         left = max(0.0, options.timeout - report.seconds)
-        seconds = min(options.search, left)
+        seconds = min(_search_seconds(options), left)
         try:
             others = partial(with_others, report, options.counterexamples, seconds, progress)
             report = limited(left, others)
@@ -223,13 +225,18 @@ def _with_more(report: Report, options: Settings, progress: Callable[[str], None
     return report
 
 
-def infer_seconds(options: Settings) -> float:
-    """Return how long inference may take."""
+def _search_seconds(settings: Settings) -> float:
+    return settings.search or VerifyOptions().search_seconds
+
+
+def infer_seconds(options: Settings, unlimited: float = INFER_SECONDS) -> float:
+    """Return how long inference may take; `unlimited` if no option limits it."""
     if not options.infer:
         return 0.0
+    if options.infer_time is not None or options.search is None:
+        return options.infer_time or unlimited
     hurried = options.search < VerifyOptions().search_seconds
-    usual = options.search if hurried else max(options.search, INFER_SECONDS)
-    return usual if options.infer_time is None else options.infer_time
+    return options.search if hurried else max(options.search, INFER_SECONDS)
 
 
 def _check_names(only: Sequence[str], compiled: list[Compiled]) -> None:

@@ -129,7 +129,7 @@ def _imports(path: Path, content: bytes | None) -> list[str]:
 
 def _key(settings: Settings, path: Path, content: bytes, imports: list[str]) -> str:
     given = {
-        name: repr(float(value) if name in ("timeout", "search") else value)
+        name: repr(float(value) if value and name in ("timeout", "search") else value)
         for name, value in vars(settings).items()
         if name not in _IRRELEVANT
     }

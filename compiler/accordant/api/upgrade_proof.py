@@ -227,7 +227,7 @@ class _Proof:
                     if found is not None:
                         return self._proved(_with(found))
             self._progress(0, 1, "searching for a counterexample")
-            while not search.has_found and until.remaining > 0 and len(search.answers) < len(names):
+            while not search.has_found and until.remaining > 0 and not search.has_ended:
                 search.wait(min(0.2, until.remaining))
             for answer in search.answers.values():
                 if isinstance(answer, Reachable):

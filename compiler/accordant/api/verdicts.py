@@ -28,7 +28,7 @@ class Settings:
 
     only: tuple[str, ...] = ()
     timeout: float = 300.0
-    search: float = 60.0
+    search: float | None = None
     infer: bool = True
     infer_time: float | None = None
     counterexamples: int = 1
@@ -44,12 +44,12 @@ class Settings:
     details: bool = False
 
     def __post_init__(self) -> None:
-        calls.check_amounts(timeout=self.timeout, search=self.search)
+        calls.check_amounts(timeout=self.timeout)
         calls.check_integers(1, counterexamples=self.counterexamples)
         calls.check_integers(1, liveness_states=self.liveness_states)
         calls.check_integers(None, seed=self.seed)
-        calls.check_limits(infer_time=self.infer_time)
         calls.check_flags(infer=self.infer, profile=self.profile, details=self.details)
+        calls.check_limits(search=self.search, infer_time=self.infer_time)
         calls.processes(self.jobs)
         if self.mode is not None:
             calls.check_choice("mode", self.mode, *MODES)

@@ -24,7 +24,7 @@ def verify(
     mode: Mode | None = None,
     only: str | Iterable[str] = (),
     timeout: float = 300.0,
-    search: float = 60.0,
+    search: float | None = None,
     infer: bool = True,
     infer_time: float | None = None,
     counterexamples: int = 1,

@@ -40,7 +40,7 @@ def add_inference(parser: Parser) -> None:
     """Add the options by which `verify` looks for the invariants that a proof lacks."""
     parser.seconds(
         "--infer-time",
-        "time limit for invariant inference (default 240, or the value of --search if that is "
-        "below 60 or above 240)",
+        "time limit for invariant inference (default: until --timeout; with --search 240, or its "
+        "value if that is below 60 or above 240)",
     )
     parser.flag("--no-infer", "do not infer missing invariants")

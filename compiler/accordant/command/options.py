@@ -93,8 +93,8 @@ def _verify_options(commands: argparse._SubParsersAction[Parser]) -> None:
     _proof_options(parser)
     parser.seconds(
         "--search",
-        "time limit of the counterexample search, per unproved property (default 60)",
-        60.0,
+        "time limit of the counterexample search (default: as long as inference may take, and "
+        "without inference 60 per unproved property)",
     )
     parser.count(
         "--counterexamples", "show up to N different counterexamples per property (default 1)", 1

@@ -18,7 +18,7 @@ is replayed in the evaluator, which must agree on each step and on the violation
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -35,6 +35,7 @@ from accordant.modelcheck.bmc.expansion import Expansion, Instance
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.unrolling import Unrolling
 from accordant.modelcheck.explicit.reachability import Sweep, sweep_scopes
+from accordant.modelcheck.needs import Needs, claim_needs, meets
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import ReplayError, is_broken, is_initial, replay, violations
 from accordant.modelcheck.scope import (
@@ -52,9 +53,6 @@ if TYPE_CHECKING:
 _FIRST_SECONDS = 1.0
 """How long random executions are tried first. Most that can be found by them is found by then."""
 
-_SHORTER_SECONDS = 4.0
-"""How long there may be a search for a shorter execution than the first one."""
-
 _EARLY_SECONDS = 2.0
 """How long Z3 looks for an execution with integers before the sweep."""
 
@@ -66,10 +64,14 @@ _HEAD_START = 2
 
 @dataclass(frozen=True, slots=True)
 class SearchOptions:
-    """How far a search goes: `seconds` for a question, `layers` at most."""
+    """How far a search goes: `seconds` for a question, `layers` at most.
+
+    `shorter`: seconds for each of the searches for a shorter execution than the first one.
+    """
 
     seconds: float = 20.0
     layers: int = 16
+    shorter: float = 4.0
 
 
 class _Bounded:
@@ -140,20 +142,26 @@ class _Bounded:
 class Search:
     """A search over the executions of one model; all questions share its unrollings."""
 
-    def __init__(self, model: Model, options: SearchOptions | None = None) -> None:
+    def __init__(
+        self, model: Model, options: SearchOptions | None = None, hints: Iterable[Needs] = ()
+    ) -> None:
+        """`hints`: the sizes of counterexamples to induction."""
         self.model = model
         self.options = options or SearchOptions()
         ranks: dict[Scope, int] = {}
-        for rank, scope in search_scopes(model):
+        needs = [*claim_needs(model).values(), *hints]
+        for rank, scope in search_scopes(model, needs):
             ranks.setdefault(scope, rank)
         self._ranks = ranks
         self.scopes = tuple(ranks)
         self.walks = Walks(model, self.scopes)
         self.sweep = Sweep(
-            simplified(model, claims(model)), tuple(sweep_scopes(model, self.scopes))
+            simplified(model, claims(model)), tuple(sweep_scopes(model, self.scopes)), needs
         )
         self._bounded: dict[Scope, _Bounded] = {}
         self._met: dict[str, Reachable | None] = {}
+        self.exhausted: set[str | None] = set()
+        """The claims for which only the sweep may have something left to search."""
 
     @cached_property
     def _symbolic(self) -> SymbolicSearch | None:
@@ -173,14 +181,14 @@ class Search:
             self._met[found.name] = found
 
     def find_violation(
-        self, name: str | None = None, seconds: float | None = None
+        self, name: str | None = None, seconds: float | None = None, explicit: float = 0.5
     ) -> Reachable | NotReached:
         """Look for an execution that breaks the property or assertion `name`, or any if None.
 
         Random executions come first, and again where the solver has not come to its end in time, or
         where the protocol uses up the ordered values of the instances that it has looked at.
-        `seconds` is the time for this question, if not what the options say. Raises
-        `ReplayError` if the evaluator does not agree with what the solver found.
+        `seconds` is the time for this question, if not what the options say, and `explicit` the
+        sweep's share of it. Raises `ReplayError` if the evaluator does not agree with the solver.
         """
         deadline = Deadline(self.options.seconds if seconds is None else seconds)
         if name in self._met:
@@ -196,10 +204,10 @@ class Search:
             )
             if isinstance(early, Reachable):
                 return early if met is None else min(early, met, key=lambda r: len(r.trace.steps))
-        share = _SHORTER_SECONDS if met is not None else deadline.remaining / 2
+        share = self.options.shorter if met is not None else deadline.remaining * explicit
         nearest = self.sweep.violation(name, min(share, deadline.remaining))
         if nearest is not None:
-            nearest = self._nearer(nearest, min(_SHORTER_SECONDS, deadline.remaining / 4))
+            nearest = self._nearer(nearest, min(self.options.shorter, deadline.remaining / 4))
             if met is not None and len(met.trace.steps) < len(nearest.trace.steps):
                 return met
             return nearest
@@ -208,9 +216,10 @@ class Search:
         if met is None:
             found, complete = self._unroll(name, deadline.within(deadline.remaining * 3 / 4))
             if isinstance(found, Reachable) or (complete and not self.walks.grown):
+                self.exhausted.add(name)
                 return found
             return self._rounded(self.walks.violation(name, deadline.remaining)) or found
-        shorter, _ = self._unroll(name, deadline.within(_SHORTER_SECONDS))
+        shorter, _ = self._unroll(name, deadline.within(self.options.shorter))
         if isinstance(shorter, Reachable) and len(shorter.trace.steps) <= len(met.trace.steps):
             return shorter
         return met
@@ -239,7 +248,7 @@ class Search:
         if self._symbolic is not None:
             execution = self._symbolic.violation(name, deadline)
             if execution is None:
-                return NotReached(self._describe_bound(name)), self._symbolic.is_complete(name)
+                return self.not_reached(name), self._symbolic.is_complete(name)
             if is_broken(self.model, execution.name, execution.trace):
                 return execution, True
             return NotReached(_ENDS), False
@@ -261,7 +270,7 @@ class Search:
                     return NotReached(_ENDS), False
             if deadline.remaining <= 0 or len(skipped) == len(self.scopes):
                 break
-        return NotReached(self._describe_bound(name)), not skipped and deadline.remaining > 0
+        return self.not_reached(name), not skipped and deadline.remaining > 0
 
     def _violation_at(
         self, scope: Scope, name: str | None, depth: int, deadline: Deadline
@@ -370,9 +379,11 @@ class Search:
     def _breaks(self, trace: Trace, name: str | None) -> bool:
         return bool(self._broken(trace, name))
 
-    def _describe_bound(self, name: str | None) -> str:
-        whole = [f"all {i.states:,} states with {i.sizes}" for i in self.sweep.whole[-3:]]
-        return "; ".join((*whole, self._layers_seen(name)))
+    def not_reached(self, name: str | None) -> NotReached:
+        """Return how far the search for a violation has come."""
+        complete, partial = self.sweep.coverage(name)
+        whole = [f"all {i.states:,} states with {i.sizes}" for i in complete[-3:]]
+        return NotReached("; ".join((*whole, self._layers_seen(name))), complete, partial)
 
     def _layers_seen(self, name: str | None) -> str:
         if self._symbolic is not None and (words := self._symbolic.describe(name)):
@@ -453,12 +464,13 @@ class Search:
         return seen
 
 
-def search_scopes(model: Model) -> Iterator[tuple[int, Scope]]:
+def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[int, Scope]]:
     """Yield the instances to search with their ranks, small ones first.
 
     Roles with a quorum or Byzantine faults have 1 to 4 nodes (an even number shows thresholds that
     count half as a majority), others 2; opaque sorts have 2 elements, ordered ones and sorts of
     sets 3, then 4, then 5, and so has the capacity of links. The solver finds which sets these are.
+    If none of them meets one of the `needs`, they follow once more, enlarged to meet it.
     """
     voters = voters_of(model)
     ordered = bool(model.orders)
@@ -475,8 +487,13 @@ def search_scopes(model: Model) -> Iterator[tuple[int, Scope]]:
     plans.append((3, 3, 4 if ordered else 3))
     if ordered:
         plans.append((3, 2, 5))
-    for rank, plan in enumerate(plans):
-        for scope in with_parameters(model, sizes(*plan)):
+    planned = [(rank, sizes(*plan)) for rank, plan in enumerate(plans)]
+    usual = planned.copy()
+    for need in needs:
+        if not any(meets(Scope(own), need) for _, own in planned):
+            planned += [(r, tuple((s, max(n, need.get(s, n))) for s, n in own)) for r, own in usual]
+    for rank, own in sorted(planned, key=lambda plan: plan[0]):
+        for scope in with_parameters(model, own):
             yield rank, scope
 
 

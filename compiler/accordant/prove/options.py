@@ -27,6 +27,8 @@ class VerifyOptions:
     `liveness_states`: the limit on the states of an instance for `possible`, `eventually` and
     `linearizable`. `objects`: whether to decide the latter; else marks count only as properties.
     `vacuity`: false only where the caller checks a larger system for it.
+    `endless`: whether the search beside inference may use all of inference's time, if that is more
+    than `search_seconds`, and go on to ever larger instances.
     """
 
     timeout: float = 300.0
@@ -43,3 +45,4 @@ class VerifyOptions:
     liveness_states: int = LIVENESS_STATES
     objects: bool = True
     vacuity: bool = True
+    endless: bool = False

@@ -180,9 +180,10 @@ class _Verification:
     @cached_property
     def search(self) -> Search:
         """What looks for executions."""
+        from accordant.modelcheck.needs import counterexample_sizes
         from accordant.modelcheck.search import Search
 
-        return Search(self.model)
+        return Search(self.model, hints=counterexample_sizes(self.model, self.answered.values()))
 
     @cached_property
     def scenarios(self) -> tuple[ScenarioResult, ...]:

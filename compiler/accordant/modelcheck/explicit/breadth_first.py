@@ -157,10 +157,12 @@ class NativeVisit(Visit):
         kept: Collection[Symbol] | None = None,
         rivals: Rivals | None = None,
         counted: bool = True,
+        quick: bool = True,
     ) -> None:
         """`symmetric`: whether states that differ in names alone are visited once.
 
-        `kept`, `rivals`: see `write`. `counted`: see `symmetric_sorts`.
+        `kept`, `rivals`: see `write`. `counted`: see `symmetric_sorts`. `quick`: whether to begin
+        with a program that compiles sooner, in case there are few states.
         """
         super().__init__(model, start, claims)
         self._rivals = rivals or self._rivals
@@ -170,7 +172,7 @@ class NativeVisit(Visit):
         )
         self._limits = limits or Limits()
         self._quick = _QUICK_SECONDS
-        self.engine = Engine(self.program, replace(self._limits, quick=True))
+        self.engine = Engine(self.program, replace(self._limits, quick=quick))
 
     @property
     def progress(self) -> Progress:

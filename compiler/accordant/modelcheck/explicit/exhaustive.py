@@ -8,46 +8,38 @@ import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from itertools import chain, islice, product
+from itertools import islice, product
 from pathlib import Path
 from typing import Literal, TypeAlias, assert_never
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline, OutOfTime, limited
+from accordant.deadline import Deadline, OutOfTime, limited, time_left
 from accordant.finite.priority import Rivals
-from accordant.finite.rigid import all_sets
-from accordant.finite.structure import Structure, Value
-from accordant.finite.timed import has_ticks
-from accordant.model.layout import leaves
-from accordant.model.sorts import ListSort, SetSort
+from accordant.finite.structure import Structure
+from accordant.model.sorts import ListSort
 from accordant.model.system import Model
-from accordant.model.term import INT, Sort
+from accordant.modelcheck.agenda import GREATEST, LEAST, Agenda
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, NativeVisit, Visit
-from accordant.modelcheck.initial_states import are_all, starts
-from accordant.modelcheck.instance import owners, small_sets
+from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.explicit.starts import begin as begin
+from accordant.modelcheck.explicit.starts import shortest_bound as shortest_bound
+from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets, minimum_sizes
 from accordant.modelcheck.random_walks import Walks
-from accordant.modelcheck.scope import (
-    TICKS,
-    Scope,
-    Sizes,
-    carriers,
-    with_parameters,
-    with_range,
-)
+from accordant.modelcheck.scope import TICKS, Scope, Sizes, with_parameters
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler
 from accordant.native.engine import Limits, Progress, Stop
 from accordant.verdict import Reachable
 
-_SETS = 256
-"""How many sets of one type there may be in an instance, for all of them to be there."""
-
-_GREATEST = Sizes(role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=6)
-"""How far instances grow that nobody asked for."""
-
 _PROBING = 60.0
 """Without a time limit, instances are probed as if there were this one."""
+
+_LONGER, _PROBES = 3, 6
+"""Each further probe of an instance takes so many times as long, and there are so many at most."""
+
+_LEAN = 1 << 32
+"""The number of the first lean instance, so that these are listed after the planned ones."""
 
 _SLICE = 0.25
 """Seconds between two looks at how far a visit is."""
@@ -96,6 +88,15 @@ class Exploration:
         """Whether all instances were explored, and none has an initial state."""
         return self.ending == "done" and not any(instance.states for instance in self.visited)
 
+    def too_small_for(self, model: Model) -> dict[str, Needs]:
+        """Return the claims that could not fail in any complete instance, with what they need."""
+        whole = [v.scope for v in self.visited if v.complete and v.states]
+        return {
+            name: needs
+            for name, needs in (claim_needs(model) if whole and not self.found else {}).items()
+            if not any(meets(scope, needs) for scope in whole)
+        }
+
 
 @dataclass(frozen=True, slots=True)
 class ExploreOptions:
@@ -118,21 +119,24 @@ class ExploreOptions:
 Watch: TypeAlias = Callable[[Scope, Progress], None]
 
 
-def instances(model: Model, sizes: Mapping[str, int] | None = None) -> Iterator[Scope]:
+def instances(
+    model: Model, sizes: Mapping[str, int] | None = None, needs: Mapping[str, int] = {}
+) -> Iterator[Scope]:
     """Yield instances with these sizes, the others growing: one more node, value or rank a time.
 
-    They end where nothing grows any more.
+    They end where nothing grows any more. Sizes that grow start at `needs`.
     """
     given = dict(sizes or {})
     model = untimed(model, claims(model)) or model
-    least, seen = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1), set[Scope]()
+    least, seen = LEAST, set[Scope]()
     ranges = []
-    for kind, low, high in zip(Sizes._fields, least, _GREATEST, strict=True):
+    for kind, low, high in zip(Sizes._fields, least, GREATEST, strict=True):
         grows = least._replace(**{kind: high}).by_name(model, given) != least.by_name(model, given)
         ranges.append(range(low, high + 1) if grows else range(low, low + 1))
     tried = set[tuple[tuple[str, int], ...]]()
     for numbers in sorted(product(*ranges), key=sum):  # there can be 100,000, so name them lazily
-        chosen = tuple(Sizes(*numbers).by_name(model, given).items())
+        named = Sizes(*numbers).by_name(model, given).items()
+        chosen = tuple((s, n if s in given else max(n, needs.get(s, n))) for s, n in named)
         if chosen in tried:
             continue
         tried.add(chosen)
@@ -143,35 +147,12 @@ def instances(model: Model, sizes: Mapping[str, int] | None = None) -> Iterator[
                 yield scope
 
 
-def begin(
-    model: Model, scope: Scope, *, in_turn: bool = False, deadline: Deadline | None = None
-) -> tuple[list[Structure], str | None]:
-    """Return the initial states of an instance, and in words what it lacks, if anything.
-
-    `in_turn`: ordered values are owned by one node after the other, as code makes them.
-    Raises `OutOfTime`.
-    """
-    known: dict[Sort, tuple[Value, ...]] = dict(carriers(model, scope))
-    missing = None
-    for declaration in model.sorts_of(SetSort):
-        every = all_sets(declaration.element, known, _SETS)
-        if every is None:
-            missing = "messages with larger sets"
-        elif INT in leaves(declaration.element):
-            missing = missing or "messages with sets of other integers"
-        known[declaration.sort] = every or small_sets(declaration.element, known)
-    parameters = dict(scope.parameters)
-    if not are_all(model, known, parameters, deadline=deadline):
-        missing = "other constants"
-    if has_ticks(model):
-        missing = " or ".join(filter(None, (missing, "other amounts of time or clock offsets")))
-    owned = owners(model, known) if in_turn else None
-    return list(starts(model, known, parameters, owned, deadline=deadline)), missing
-
-
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """What came of one instance; `without` and `saved` as in `Exploration`."""
+    """What came of one instance; `without` and `saved` as in `Exploration`.
+
+    `seconds`: how long a probe took. `inductive`: see `is_inductive`.
+    """
 
     visited: Visited
     ending: Ending
@@ -179,12 +160,14 @@ class Seen:
     unsure: frozenset[str] = frozenset()
     without: str | None = None
     saved: bool = False
+    seconds: float = 0.0
+    inductive: bool | None = None
 
 
 def explore(
     model: Model, options: ExploreOptions, watch: Watch = lambda scope, progress: None
 ) -> Exploration:
-    """Visit all states of one instance after the other, until one breaks a claim.
+    """Search instances in the order of a `Schedule`, until a state violates a claim.
 
     An interrupt ends it, and what it has found out is returned.
     """
@@ -196,12 +179,16 @@ def explore(
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """Some `seconds` for the instance of a `number`. A probe searches for `probe` of them."""
+    """Some `seconds` for the instance of a `number`. A probe searches for `probe` of them.
+
+    `induction`: whether an unfinished probe also looks for a counterexample to induction.
+    """
 
     number: int
     scope: Scope
     seconds: float
     probe: float | None = None
+    induction: bool = False
 
     def take(
         self,
@@ -209,22 +196,57 @@ class Turn:
         options: ExploreOptions,
         watch: Callable[[Progress], None] = lambda progress: None,
     ) -> Seen:
-        """Search the instance. A probe writes no checkpoint, and ends with random executions."""
-        until = None if self.seconds == math.inf else time.monotonic() + self.seconds
+        """Search the instance. A probe writes no checkpoint, and ends with a search in depth."""
+        begun = time.monotonic()
+        until = None if self.seconds == math.inf else begun + self.seconds
         if self.probe is None:
             return look(model, self.scope, options, until, watch)
         deadline, unsaved = Deadline(self.seconds), dataclasses.replace(options, saved=None)
         seen = look(model, self.scope, unsaved, until, watch, self.probe)
-        if seen.ending in ("done", "broken", "interrupted"):
+        if seen.ending not in ("done", "broken", "interrupted"):
+            seconds = min(self.probe, deadline.remaining)
+            try:
+                deeper = partial(self._deeper, model, options, seen, seconds)
+                seen = limited(deadline.remaining, deeper) if seconds > 0 else seen
+            except OutOfTime:
+                pass
+            except KeyboardInterrupt:
+                seen = dataclasses.replace(seen, ending="interrupted")
+        return dataclasses.replace(seen, seconds=time.monotonic() - begun)
+
+    def _deeper(self, model: Model, options: ExploreOptions, seen: Seen, seconds: float) -> Seen:
+        scope, names = self.scope, options.claims
+        if self.induction:
+            seen = dataclasses.replace(seen, inductive=is_inductive(model, scope, names, seconds))
+        if seen.inductive:
             return seen
-        seconds = min(self.probe, deadline.remaining)
-        try:
-            found = limited(seconds, partial(_walked, model, self.scope, options.claims, seconds))
-        except OutOfTime:
-            return seen
-        except KeyboardInterrupt:
-            return dataclasses.replace(seen, ending="interrupted")
+        if seen.without is not None or model.sorts_of(ListSort):
+            found = limited(seconds, partial(_walked, model, scope, names, seconds))
+        else:
+            found = _beamed(model, scope, options, seconds)
         return seen if found is None else dataclasses.replace(seen, ending="broken", found=found)
+
+
+def _beamed(
+    model: Model, scope: Scope, options: ExploreOptions, seconds: float
+) -> Reachable | None:
+    """Return an execution that a beam search finds, as short as it can be made in as long again."""
+    limits = Limits(memory=options.memory)
+    sweep = Sweep(simplified(model, claims(model)), [scope], claims=options.claims, limits=limits)
+    try:
+        found = sweep.violation(None, seconds)
+    finally:
+        sweep.close()
+    if found is None:
+        return None
+    found = retimed(model, sweep.shortest(found, min(seconds, time_left()))[1])
+    if found.bound:
+        return found
+    start, steps = found.trace.states[0], found.trace.steps
+    shorter = Walks(model, [scope]).shortened(scope, start, steps, found.name)
+    if _respects_priority(model, shorter):
+        return shorter
+    return replace(found, bound=f"with {scope.describe(model)}, shorter ones may exist")
 
 
 def _walked(
@@ -234,21 +256,22 @@ def _walked(
 
     A list as input has so many values that a breadth-first search gets only a few steps deep.
     """
-    rivals = Rivals(model)
     any_ticks = dataclasses.replace(scope, sizes=tuple(s for s in scope.sizes if s[0] != TICKS))
-    for found in Walks(model, [any_ticks]).violations(names, seconds):
-        steps = zip(found.trace.states, found.trace.steps, strict=False)
-        if not any(rivals.take(state, step.action, step.arguments) for state, step in steps):
-            return found
-    return None
+    found = Walks(model, [any_ticks]).violations(names, seconds)
+    return next(filter(partial(_respects_priority, model), found), None)
+
+
+def _respects_priority(model: Model, found: Reachable) -> bool:
+    rivals, steps = Rivals(model), zip(found.trace.states, found.trace.steps, strict=False)
+    return not any(rivals.take(state, step.action, step.arguments) for state, step in steps)
 
 
 class Schedule:
     """Divides the time among instances, and collects their results.
 
-    Each instance is searched to its end, the smallest first. With lists or ticks even the smallest
-    is often too large for that, so the first half of the time goes to short probes of one after
-    the other.
+    Instances in which no claim can fail are left out, unless their sizes are given. Any one of the
+    others may be too large to finish, so the first half of the time goes to short probes, in the
+    order of an `Agenda`. Then the unfinished ones are searched to their end, the smallest first.
     """
 
     def __init__(self, model: Model, options: ExploreOptions) -> None:
@@ -256,30 +279,56 @@ class Schedule:
         self._model, self._options = model, options
         self._deadline = Deadline(options.seconds)
         self._stopped = False
+        self._planned = partial(
+            instances, model, options.sizes, minimum_sizes(model, options.claims)
+        )
+        self._numbers: dict[Scope, int] = {}
+        asked = {
+            name: needs
+            for name, needs in claim_needs(model).items()
+            if options.claims is None or name in options.claims
+        }
+        lemmas = {p.name for p in model.properties if p.kind == "invariant"}
+        self._needs = [asked[name] for name in asked if name not in lemmas] or [*asked.values()]
+        plain = untimed(model, claims(model)) or model
+        self._agenda = Agenda(plain, self._numbered(), self._needs, options.sizes or {})
 
     def turns(self) -> Iterator[Turn]:
         """Yield turns until a recorded result ends the search."""
-        endless = (
-            self._model.sorts_of(ListSort) or untimed(self._model, claims(self._model)) is None
-        )
-        if endless and not self._options.resume:
+        if not self._options.resume and len([*islice(self._planned(), 2)]) > 1:
             yield from self._probes()
-        for number, scope in enumerate(instances(self._model, self._options.sizes)):
+        for number, scope in enumerate(self._planned()):
             if self._stopped:
                 return
+            number = self._numbers.get(scope, number)
             if number not in self.seen or not self.seen[number].visited.complete:
                 yield Turn(number, scope, self._deadline.remaining)
+        if not any(seen.visited.states for seen in self.seen.values()):
+            # The assumptions may allow only instances that are too small; that is not vacuous.
+            tried = set(self._planned())
+            smaller = (s for s in instances(self._model, self._options.sizes) if s not in tried)
+            for number, scope in enumerate(smaller, len(tried)):
+                if self._stopped:
+                    return
+                yield Turn(number, scope, self._deadline.remaining)
+
+    def _numbered(self) -> Iterator[Scope]:
+        for number, scope in enumerate(self._planned()):
+            self._numbers.setdefault(scope, number)
+            yield scope
 
     def _probes(self) -> Iterator[Turn]:
         seconds = _PROBING if self._options.seconds is None else self._options.seconds
         last_start, end = self._deadline.within(seconds / 2), self._deadline.within(seconds * 0.8)
-        scopes = instances(self._model, self._options.sizes)
-        first = [*islice(scopes, 2)]
-        for number, scope in enumerate(chain(first, scopes)) if len(first) > 1 else ():
-            if self._stopped or last_start.remaining <= 0:
+        agenda = self._agenda
+        while not self._stopped and last_start.remaining > 0:
+            scope = agenda.take(lambda scope: any(meets(scope, needs) for needs in self._needs))
+            if scope is None:
                 return
+            number = self._numbers.setdefault(scope, _LEAN + len(self._numbers))
             # More time buys both longer probes and more of them.
-            yield Turn(number, scope, end.remaining, math.sqrt(seconds) / 6)
+            probe = math.sqrt(seconds) / 6 * _LONGER ** agenda.turns(scope)
+            yield Turn(number, scope, end.remaining, probe, agenda.may_be_inductive(scope))
 
     def record(self, turn: Turn, seen: Seen) -> None:
         """Note a result. Of two unfinished searches of an instance, the larger counts."""
@@ -287,9 +336,15 @@ class Schedule:
             turn.probe is None and seen.ending != "done"
         ):
             self._stopped = True
+        if turn.probe is not None:
+            finished = seen.ending == "done" or bool(seen.inductive)
+            if turn.induction and seen.ending != "done":
+                self._agenda.record_induction(turn.scope, seen.inductive)
+            again = seen.ending == "time" and self._agenda.turns(turn.scope) + 1 < _PROBES
+            self._agenda.record(turn.scope, seen.seconds, finished, again)
         old = self.seen.get(turn.number)
         if old is not None and seen.ending not in ("done", "broken"):
-            if old.ending in ("done", "broken") or turn.probe is not None:
+            if old.ending in ("done", "broken"):
                 return
             if old.visited.states > seen.visited.states:
                 seen = dataclasses.replace(seen, visited=old.visited, unsure=old.unsure)
@@ -297,7 +352,13 @@ class Schedule:
 
     def summary(self, ending: Ending = "done") -> Exploration:
         """Return the results so far; see `summary`."""
-        return summary([self.seen[number] for number in sorted(self.seen)], ending)
+        seen = [self.seen[number] for number in sorted(self.seen)]
+        if not self._stopped and any(number >= _LEAN for number in self.seen):
+            # Nobody asked for the lean instances, so they need not be finished
+            planned = set(islice(self._planned(), len(seen) + 1))
+            if planned <= {one.visited.scope for one in seen if one.visited.complete}:
+                seen = [one for one in seen if one.visited.complete]
+        return summary(seen, ending)
 
 
 def summary(seen: Sequence[Seen], ending: Ending = "done") -> Exploration:
@@ -309,7 +370,8 @@ def summary(seen: Sequence[Seen], ending: Ending = "done") -> Exploration:
     told = seen[:broken]
     last = told[-1] if told and told[-1].found else None
     last = last or next((one for one in told if one.ending == "interrupted"), None)
-    last = last or next((one for one in told if not one.visited.complete), None)
+    unfinished = [one for one in told if not one.visited.complete]
+    last = last or min(unfinished, key=lambda one: one.seconds > 0, default=None)  # probes last
     return Exploration(
         tuple(one.visited for one in told),
         ending if last is None or (ending == "interrupted" and not last.found) else last.ending,
@@ -425,13 +487,3 @@ def _run(
                     return "time", None
             case _:
                 assert_never(stop)
-
-
-def shortest_bound(model: Model, scope: Scope, begun: Collection[Structure]) -> str:
-    """Say among which executions one is a shortest that a whole visit from one beginning found.
-
-    `begun`: all beginnings of the instance.
-    """
-    others = "" if len(begun) == 1 else " from the same initial state"
-    others += " with the selected ticks" * has_ticks(model)
-    return f"with {with_range(model, scope).describe(model)}, no execution{others} has fewer steps"

@@ -3,14 +3,14 @@
 All claims are looked at together, so the second question about a model costs little. An instance
 whose levels grow too wide is not seen whole: of a wide level only some states go on, those that
 differ most. Most of what goes wrong is found among them, deep down where a whole visit never comes.
-So all instances are looked at narrowly first, then again with ever wider levels; one that was never
-too wide is done (Weixiong Zhang, Complete Anytime Beam Search, 1998).
+So an instance is searched narrowly first, then again with ever wider levels; one that was never too
+wide is done (Weixiong Zhang, Complete Anytime Beam Search, 1998). An `Agenda` gives the turns.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+import time
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from msgspec import structs
@@ -18,27 +18,45 @@ from msgspec import structs
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
+from accordant.modelcheck.agenda import Agenda
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
-from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
+from accordant.modelcheck.explicit.starts import begin, shortest_bound
+from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets
 from accordant.modelcheck.scope import Scope, with_range
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.engine import Limits, Stop
-from accordant.verdict import Explored, Reachable
+from accordant.verdict import Explored, Reachable, Skipped
 
-_TURNS = ((1 << 15, 2.0), (1 << 17, 8.0), (1 << 19, 32.0), (1 << 21, 128.0), (0, float("inf")))
-"""How many states of a level go on in each turn, 0 for all, and for how many seconds."""
+_TURNS = (
+    (1 << 11, 2.0),
+    (1 << 13, 2.0),
+    (1 << 15, 4.0),
+    (1 << 17, 12.0),
+    (1 << 19, 32.0),
+    (1 << 21, 128.0),
+    (0, float("inf")),
+)
+"""How many states of a level go on in each pass, 0 for all, and for how many seconds."""
 
 _LIMITS = Limits(memory=2 << 30)
 
 _FEW = 30
 """States that are not worth compiling an instance for."""
 
+_MANY = 100_000
+"""After a pass with so many states, others have their turn, and the next one is optimized."""
+
+_INDUCTION_SECONDS = 1.0
+"""How long to look for a counterexample to induction in an instance that is not finished."""
+
 
 @dataclass(slots=True)
 class _Instance:
-    """An instance that was not seen whole.
+    """An instance, and how far its search is.
 
-    `begun`: its initial states. `visits`: of the first of them, one after the other.
+    `begun`: its initial states. `visits`: of the first of them, one after the other, in the pass
+    `turn`, which has used `seconds`. `states`, `distinct`: the most that a pass has seen. `gap`:
+    why these are not all states, if they are not. `unsure`: claims that were not decided there.
     """
 
     scope: Scope
@@ -47,6 +65,17 @@ class _Instance:
     begun: Sequence[Structure] = ()
     visits: list[Visit] = field(default_factory=list)
     missing: str | None = None
+    states: int = 0
+    distinct: int = 0
+    gap: str | None = "out of time"
+    finished: bool = False
+    unsure: set[str] = field(default_factory=set)
+
+    def count(self) -> None:
+        """Note how many states the visits have seen."""
+        self.states = max(self.states, sum(visit.progress.all_states for visit in self.visits))
+        self.distinct = max(self.distinct, sum(visit.progress.states for visit in self.visits))
+        self.unsure.update(*(visit.unsure for visit in self.visits))
 
     def close(self) -> None:
         """Give back what the visits use."""
@@ -58,28 +87,40 @@ class _Instance:
 class Sweep:
     """The visits of the instances of one model, which all questions share.
 
-    `whole`: those that were seen whole, and lack nothing.
+    `whole`: those that were seen whole, and lack nothing. `idle`: whether the last question found
+    no instance left to search.
     """
 
-    def __init__(self, model: Model, scopes: Sequence[Scope]) -> None:
-        self.model = model
+    def __init__(
+        self,
+        model: Model,
+        scopes: Sequence[Scope],
+        roots: Iterable[Needs] = (),
+        claims: Collection[str] | None = None,
+        limits: Limits = _LIMITS,
+    ) -> None:
+        """`scopes`, `roots`: see `Agenda`. `claims`: see `Visit`."""
+        self.model, self.limits = model, limits
         self.whole: list[Explored] = []
-        self._known_scopes = set(scopes)
-        self._open = deque(_Instance(scope) for scope in scopes)
+        self.agenda = Agenda(model, scopes, roots)
+        self.idle = False
+        self._claims = claims
+        self._needs = claim_needs(model)
+        self._instances: dict[Scope, _Instance] = {}
+        self._current: _Instance | None = None
+        self._spent = 0.0
+        self._compiles = True
         self._broken: dict[str, Reachable] = {}
         self._scopes: dict[str, tuple[Scope, Sequence[Structure]]] = {}
 
     def begin_with(self, scopes: Iterable[Scope]) -> None:
         """Visit some instances before the others, unless they were visited already."""
-        waiting = {instance.scope: instance for instance in self._open}
-        first = []
-        for scope in dict.fromkeys(scopes):
-            if scope in waiting:
-                first.append(waiting.pop(scope))
-            elif scope not in self._known_scopes:
-                self._known_scopes.add(scope)
-                first.append(_Instance(scope))
-        self._open = deque((*first, *waiting.values()))
+        first = list(scopes)
+        self.agenda.put_first(first)
+        new = any(scope not in self._instances for scope in first)
+        if new and self._current is not None and self._current.scope != first[0]:
+            self.agenda.postpone(self._current.scope, self._spent)
+            self._current, self._spent = None, 0.0
 
     def violation(self, name: str | None, seconds: float) -> Reachable | None:
         """Return an execution of an instance that breaks a claim, any if None.
@@ -87,23 +128,43 @@ class Sweep:
         It has as few steps as any of the instance, but for one without a bound: levels before it
         were too wide to be seen whole.
         """
+        return self.first_violation(None if name is None else (name,), seconds)
+
+    def first_violation(self, names: Collection[str] | None, seconds: float) -> Reachable | None:
+        """Return such an execution for whichever of some claims is violated first."""
         deadline = Deadline(seconds)
-        while (known := self._known(name)) is None and self._open and deadline.remaining > 0:
-            instance = self._open.popleft()
-            try:
-                ended = self._visit(instance, name, deadline)
-            except TooLarge:
-                continue
-            except OutOfTime:  # in the search for its constants: the others come first from now on
-                ended = True
-            except NoCompiler:
-                self._open.clear()
-                break
-            if not ended:  # the next question goes on here
-                self._open.appendleft(instance)
-            elif instance.turn < len(_TURNS):
-                self._open.append(instance)
-        return known or self._known(name)
+        while self._known(names) is None and deadline.remaining > 0:
+            if self._current is None:
+                scope = self.agenda.take(lambda s: self._can_fail(s, names))
+                self.idle = scope is None or not self._compiles
+                if scope is None or self.idle:
+                    break
+                self._current = self._instances.setdefault(scope, _Instance(scope))
+            instance, begun = self._current, time.monotonic()
+            ended = self._turn(instance, names, deadline)
+            self._spent += time.monotonic() - begun
+            if ended:  # else the next question goes on here
+                possible = instance.turn < len(_TURNS)
+                self.agenda.record(instance.scope, self._spent, instance.finished, possible)
+                self._current, self._spent = None, 0.0
+        return self._known(names)
+
+    def coverage(self, name: str | None) -> tuple[tuple[Explored, ...], tuple[Skipped, ...]]:
+        """Return the instances in which a claim was checked completely, and in part.
+
+        Those that are too small for it to fail are in neither. The ones with most states are last.
+        """
+        complete, partial = [], []
+        for instance in sorted(self._instances.values(), key=lambda one: one.states):
+            if instance.states and self._can_fail(instance.scope, None if name is None else [name]):
+                sizes, gap = self._describe(instance.scope), instance.gap
+                if name in instance.unsure or (name is None and instance.unsure):
+                    gap = gap or "the instance lacks further values"
+                if gap is None:
+                    complete.append(Explored(sizes, instance.states))
+                else:
+                    partial.append(Skipped(sizes, gap, instance.states))
+        return tuple(complete), tuple(partial)
 
     def shortest(self, found: Reachable, seconds: float) -> tuple[Scope, Reachable]:
         """Return the instance of an execution found here, and a shortest one if possible."""
@@ -111,7 +172,7 @@ class Sweep:
         if found.bound or seconds <= 0:
             return scope, found
         deadline = Deadline(seconds)
-        visit = NativeVisit(self.model, start, limits=_LIMITS)
+        visit = NativeVisit(self.model, start, self._claims, self.limits)
         visit.deadline = deadline
         visit.pass_by(())
         while deadline.remaining > 0:
@@ -128,59 +189,107 @@ class Sweep:
         visit.close()
         return scope, found
 
-    def _known(self, name: str | None) -> Reachable | None:
-        if name is None:
-            return next(iter(self._broken.values()), None)
-        return self._broken.get(name)
+    def close(self) -> None:
+        """Give back the memory of unfinished passes, which then start again."""
+        for instance in self._instances.values():
+            instance.close()
 
-    def _visit(self, instance: _Instance, name: str | None, deadline: Deadline) -> bool:
-        """Let an instance have its turn; return whether that has come to its end.
+    def _known(self, names: Collection[str] | None) -> Reachable | None:
+        return next((r for name, r in self._broken.items() if names is None or name in names), None)
 
-        Once `name` is broken it pauses: nobody may ask for another claim.
+    def _can_fail(self, scope: Scope, names: Collection[str] | None) -> bool:
+        asked = self._needs if names is None else names
+        return any(meets(scope, self._needs.get(name, {})) for name in asked)
+
+    def _describe(self, scope: Scope) -> str:
+        return with_range(self.model, scope).describe(self.model)
+
+    def _turn(self, instance: _Instance, names: Collection[str] | None, deadline: Deadline) -> bool:
+        """Go on with the turn of an instance; return whether that has ended."""
+        if not self._can_fail(instance.scope, self._claims):
+            instance.finished = True
+            return True
+        try:
+            stops = self._visit(instance, names, deadline)
+        except NoCompiler as error:
+            self._compiles = isinstance(error, TooLarge)
+            instance.turn = len(_TURNS)
+            instance.close()
+            return True
+        except OutOfTime:  # in the search for its constants: the others come first from now on
+            return True
+        if stops is None:
+            return False
+        if instance.turn == len(_TURNS):
+            return True
+        if instance.distinct < _MANY and Stop.TIME not in stops:
+            return False
+        seconds = min(_INDUCTION_SECONDS, deadline.remaining)
+        if seconds == _INDUCTION_SECONDS and self.agenda.may_be_inductive(instance.scope):
+            inductive = is_inductive(self.model, instance.scope, self._claims, seconds)
+            self.agenda.record_induction(instance.scope, inductive)
+            if inductive:
+                instance.finished, instance.gap = True, "no counterexample to induction"
+        return True
+
+    def _visit(
+        self, instance: _Instance, names: Collection[str] | None, deadline: Deadline
+    ) -> set[Stop] | None:
+        """Go on with a pass; return why its visits have ended, or None if they have not.
+
+        Once one of `names` is broken it pauses: nobody may ask for another claim.
         """
         width, most = _TURNS[instance.turn]
         if not instance.begun:
             instance.begun, instance.missing = begin(self.model, instance.scope, deadline=deadline)
         share = min(most - instance.seconds, deadline.remaining)
-        before, ends = deadline.remaining, []
+        seconds, before, ends = share / max(1, len(instance.begun)), deadline.remaining, set[Stop]()
+        limits, visits = replace(self.limits, width=width), instance.visits
         for number, start in enumerate(instance.begun):
-            if number == len(instance.visits):
-                instance.visits.append(self._ready(EvaluatedVisit(self.model, start, most=_FEW)))
-            seconds = share / len(instance.begun)
-            instance.visits[number].deadline = deadline
-            end = self._go_on(instance, number, name, seconds)
-            if end is Stop.LIMIT and isinstance(instance.visits[number], EvaluatedVisit):
-                limits = replace(_LIMITS, width=width)
-                instance.visits[number] = self._ready(NativeVisit(self.model, start, limits=limits))
-                instance.visits[number].deadline = deadline
-                end = self._go_on(instance, number, name, seconds)
-            ends.append(end)
-            if self._known(name) is not None:
+            end = Stop.LIMIT
+            if number == len(visits):
+                visits.append(self._ready(EvaluatedVisit(self.model, start, self._claims, _FEW)))
+            if not instance.turn or isinstance(visits[number], NativeVisit):
+                end = self._go_on(instance, number, names, seconds, deadline)
+            if end is Stop.LIMIT and isinstance(visits[number], EvaluatedVisit):
+                quick = instance.distinct < _MANY * len(instance.begun)
+                native = NativeVisit(self.model, start, self._claims, limits, quick=quick)
+                visits[number] = self._ready(native)
+                end = self._go_on(instance, number, names, seconds, deadline)
+            ends.add(end)
+            instance.count()
+            if self._known(names) is not None:
                 instance.seconds += before - deadline.remaining
-                return False
-        visits = instance.visits
+                return None
         instance.seconds += share
         if Stop.TIME in ends and instance.seconds < most:
-            return False
-        whole = set(ends) == {Stop.DONE} and not any(v.progress.dropped for v in visits)
-        if whole and instance.missing is None and not any(v.progress.limited for v in visits):
-            states = sum(visit.progress.all_states for visit in visits)
-            sizes = with_range(self.model, instance.scope).describe(self.model)
-            self.whole.append(Explored(sizes, states))
+            return None
         wider = Stop.TIME in ends or any(visit.progress.narrowed for visit in visits)
         full = not {Stop.MEMORY, Stop.DISK, Stop.LIMIT}.isdisjoint(ends)
+        instance.finished = not (wider or full)
+        instance.gap = "out of memory" if full else "out of time" if wider else _gap(instance)
+        if instance.gap is None and visits:
+            self.whole.append(Explored(self._describe(instance.scope), instance.states))
         instance.turn = instance.turn + 1 if wider and not full else len(_TURNS)
         instance.close()
-        return True
+        return ends
 
     def _ready(self, visit: Visit) -> Visit:
         """Return a visit that passes by what is known to be broken."""
         visit.pass_by(tuple(self._broken))
         return visit
 
-    def _go_on(self, instance: _Instance, number: int, name: str | None, seconds: float) -> Stop:
+    def _go_on(
+        self,
+        instance: _Instance,
+        number: int,
+        names: Collection[str] | None,
+        seconds: float,
+        latest: Deadline,
+    ) -> Stop:
         """Go on with one visit, past what is broken but not asked for; return why it ended."""
         deadline, visit, scope = Deadline(seconds), instance.visits[number], instance.scope
+        visit.deadline = latest
         while True:
             stop, broken = visit.run(deadline.remaining)
             for claim, trace in broken:
@@ -192,8 +301,19 @@ class Sweep:
             if stop is not Stop.BROKEN:
                 return stop
             visit.pass_by([claim for claim, _ in broken])
-            if deadline.remaining <= 0 or self._known(name) is not None:
+            if deadline.remaining <= 0 or self._known(names) is not None:
                 return Stop.TIME
+
+
+def _gap(instance: _Instance) -> str | None:
+    """Return what is left out of an instance although its visits have come to their end."""
+    if instance.missing is not None:
+        return f"without {instance.missing}"
+    if any(visit.progress.limited for visit in instance.visits):
+        return "limited by the range of integers or lists"
+    if any(visit.progress.dropped for visit in instance.visits):
+        return "not past the violation of another property"
+    return None
 
 
 def sweep_scopes(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:

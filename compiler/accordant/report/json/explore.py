@@ -41,6 +41,7 @@ def exploration_data(
             }
             for instance in found.visited
         ],
+        "too_small_for": found.too_small_for(model),
         "unsure": list(found.unsure),
         "broken": None if execution is None else execution.name,
         "execution": None if execution is None else trace_data(model, execution.trace),

@@ -39,6 +39,14 @@ def exploration_lines(
         yield "  With a C compiler it is 1,000 times faster: `pip install ziglang`."
     for instance in found.visited:
         yield f"  {_instance(model, instance)}"
+    vacuous: dict[str, list[str]] = {}
+    for name, needs in found.too_small_for(model).items():
+        vacuous.setdefault(", ".join(f"{n} {sort}" for sort, n in needs.items()), []).append(name)
+    for sizes, claims in vacuous.items():
+        yield (
+            f"  {', '.join(claims)} cannot fail in the fully explored instances: "
+            f"a violation needs at least {sizes}"
+        )
     if found.unsure:
         names = ", ".join(found.unsure)
         yield f"  {names} undecided: violated only because a finite instance lacks further values"

@@ -1,0 +1,56 @@
+"""Where the explicit-state search of an instance starts, and what its results hold for."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from accordant.deadline import Deadline
+from accordant.finite.rigid import all_sets
+from accordant.finite.structure import Structure, Value
+from accordant.finite.timed import has_ticks
+from accordant.model.layout import leaves
+from accordant.model.sorts import SetSort
+from accordant.model.system import Model
+from accordant.model.term import INT, Sort
+from accordant.modelcheck.initial_states import are_all, starts
+from accordant.modelcheck.instance import owners, small_sets
+from accordant.modelcheck.scope import Scope, carriers, with_range
+
+_SETS = 256
+"""How many sets of one type there may be in an instance, for all of them to be there."""
+
+
+def begin(
+    model: Model, scope: Scope, *, in_turn: bool = False, deadline: Deadline | None = None
+) -> tuple[list[Structure], str | None]:
+    """Return the initial states of an instance, and in words what it lacks, if anything.
+
+    `in_turn`: ordered values are owned by one node after the other, as code makes them.
+    Raises `OutOfTime`.
+    """
+    known: dict[Sort, tuple[Value, ...]] = dict(carriers(model, scope))
+    missing = None
+    for declaration in model.sorts_of(SetSort):
+        every = all_sets(declaration.element, known, _SETS)
+        if every is None:
+            missing = "messages with larger sets"
+        elif INT in leaves(declaration.element):
+            missing = missing or "messages with sets of other integers"
+        known[declaration.sort] = every or small_sets(declaration.element, known)
+    parameters = dict(scope.parameters)
+    if not are_all(model, known, parameters, deadline=deadline):
+        missing = "other constants"
+    if has_ticks(model):
+        missing = " or ".join(filter(None, (missing, "other amounts of time or clock offsets")))
+    owned = owners(model, known) if in_turn else None
+    return list(starts(model, known, parameters, owned, deadline=deadline)), missing
+
+
+def shortest_bound(model: Model, scope: Scope, begun: Collection[Structure]) -> str:
+    """Say among which executions one is a shortest that a whole visit from one beginning found.
+
+    `begun`: all beginnings of the instance.
+    """
+    others = "" if len(begun) == 1 else " from the same initial state"
+    others += " with the selected ticks" * has_ticks(model)
+    return f"with {with_range(model, scope).describe(model)}, no execution{others} has fewer steps"

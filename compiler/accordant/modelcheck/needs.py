@@ -1,0 +1,216 @@
+"""How large an instance must be for a claim to fail in it.
+
+There are two sources. The formula gives lower bounds: `c = d` holds wherever the type has one
+value. A counterexample to induction says more, because it includes a step: an instance without one
+has no violation either, and the sizes of one that was found are a good place to start.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache
+from itertools import product
+from typing import TypeAlias
+
+from accordant.deadline import Deadline, OutOfTime
+from accordant.finite.integers import has_computed_values
+from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort, SetSort
+from accordant.model.system import Model
+from accordant.model.term import (
+    And,
+    Apply,
+    Equal,
+    Iff,
+    Implies,
+    Ite,
+    Not,
+    Or,
+    Quantified,
+    Sort,
+    Term,
+    Truth,
+    Var,
+    forall,
+    implication,
+)
+from accordant.modelcheck.scope import Scope
+from accordant.verdict import ObligationResult, Refuted
+
+Needs: TypeAlias = Mapping[str, int]
+"""Least sizes by the name of the sort. Sorts that need only one element are left out."""
+
+_LARGEST = 6
+"""A formula that holds for every size up to this one is taken to need nothing."""
+
+_WORK = 20_000
+"""Subformulas that are evaluated for one size, after which the rest are unknown."""
+
+
+def minimum_sizes(model: Model, names: Collection[str] | None = None) -> dict[str, int]:
+    """Return the sizes below which none of the claims `names` can fail; None is all claims."""
+    each = [needs for name, needs in claim_needs(model).items() if names is None or name in names]
+    least = {sort: min(needs.get(sort, 1) for needs in each) for one in each[:1] for sort in one}
+    return {sort: size for sort, size in least.items() if size > 1}
+
+
+def claim_needs(model: Model) -> dict[str, Needs]:
+    """Return for each property and assertion the sizes below which it holds in every state."""
+    formulas: dict[str, list[Term]] = {p.name: [p.formula] for p in model.properties}
+    for action in model.actions:
+        for assertion in action.assertions:
+            formula = forall(action.parameters, implication(action.guard, assertion.formula))
+            formulas.setdefault(assertion.name, []).append(formula)
+    sorts = _growing(model)
+    return {
+        name: {s.name: n for s in sorts if (n := min(_least(f, s) for f in own)) > 1}
+        for name, own in formulas.items()
+    }
+
+
+def meets(scope: Scope, needs: Needs) -> bool:
+    """Whether an instance has at least these sizes."""
+    return all(size >= needs.get(name, 1) for name, size in scope.sizes)
+
+
+def counterexample_sizes(model: Model, results: Iterable[ObligationResult]) -> tuple[Needs, ...]:
+    """Return the different sizes of the counterexamples to induction among `results`."""
+    found: list[Needs] = []
+    for result in results:
+        if isinstance(result.verdict, Refuted):
+            carriers = result.verdict.counterexample.before.carriers
+            sizes = {s.name: n for s in _growing(model) if (n := len(carriers.get(s, ()))) > 1}
+            found += [sizes] * (sizes not in found)
+    return tuple(found)
+
+
+def is_inductive(
+    model: Model, scope: Scope, names: Collection[str] | None, seconds: float
+) -> bool | None:
+    """Whether the claims together are inductive in an instance; None if that is not known in time.
+
+    This only decides where to search, and is in no verdict.
+    """
+    if has_computed_values(model) or model.sorts_of(SetSort) or model.positions is not None:
+        return None  # the solver's instance would differ from that of the search
+    # `explore` does not load a SAT solver unless it gets here.
+    from accordant.modelcheck.bmc.expansion import Expansion
+    from accordant.modelcheck.bmc.unrolling import Unrolling
+
+    deadline = Deadline(seconds)
+    try:
+        expansion = Expansion(model, scope, deadline)
+        circuit = expansion.circuit
+        holds = circuit.conjunction(
+            expansion.holds(p.formula) for p in model.properties if names is None or p.name in names
+        )
+        fails = circuit.disjunction(
+            circuit.conjunction((*instance.guard, -literal))
+            for instance in expansion.instances
+            for name, literal in instance.assertions.items()
+            if names is None or name in names
+        )
+        start, step = Unrolling(expansion, True), Unrolling(expansion, False)
+        step.grow()
+        before = step.literal(0, holds)
+        return not (
+            step.solve([before, step.literal(1, -holds)], deadline)
+            or step.solve([before, step.literal(0, fails)], deadline)
+            or start.solve([start.literal(0, -holds)], deadline)
+        )
+    except OutOfTime:
+        return None
+
+
+def _growing(model: Model) -> list[Sort]:
+    declared = (d for d in model.sorts if isinstance(d, RoleSort | OpaqueSort | OrderedSort))
+    return [d.sort for d in declared if d.sort not in model.singles and d.sort != model.positions]
+
+
+@lru_cache(maxsize=4096)
+def _least(formula: Term, sort: Sort) -> int:
+    sizes = range(1, _LARGEST + 1)
+    return next((n for n in sizes if not _Abstraction(sort, n).truth(formula, {})), 1)
+
+
+class _Abstraction:
+    """Three-valued evaluation in all structures in which one sort has a given size.
+
+    Its elements are the numbers from zero, in their order. Nothing is known about other sorts or
+    about any symbol but that order, so true means true in every state of every such instance.
+    """
+
+    def __init__(self, sort: Sort, size: int) -> None:
+        self._sort, self._size, self._work = sort, size, _WORK
+
+    def truth(self, term: Term, values: Mapping[Var, Hashable]) -> bool | None:
+        self._work -= 1
+        if self._work < 0:
+            return None
+        match term:
+            case Truth(value):
+                return value
+            case Not(operand):
+                return _not(self.truth(operand, values))
+            case And(operands):
+                return _all(self.truth(operand, values) for operand in operands)
+            case Or(operands):
+                return _not(_all(_not(self.truth(operand, values)) for operand in operands))
+            case Implies(left, right):
+                return self.truth(Or((Not(left), right)), values)
+            case Iff(left, right) | Equal(left, right):
+                a, b = self._element(left, values), self._element(right, values)
+                return True if a == b else False if type(a) is type(b) is int else None
+            case Ite(condition, then, otherwise):
+                return self.truth(
+                    And((Implies(condition, then), Or((condition, otherwise)))), values
+                )
+            case Apply(symbol, (left, right)) if symbol.kind == "less":
+                a, b = self._element(left, values), self._element(right, values)
+                return a < b if type(a) is int and type(b) is int else False if a == b else None
+            case Quantified("exists", variables, body):
+                return _not(self.truth(Quantified("forall", variables, Not(body)), values))
+            case Quantified(_, variables, body):
+                found = _all(self.truth(body, row) for row in self._rows(variables, values))
+                # Another sort may be empty, as one of quorums can be.
+                own = all(variable.sort == self._sort for variable in variables)
+                return found if found or own else None
+            case _:
+                return None
+
+    def _rows(
+        self, variables: Sequence[Var], values: Mapping[Var, Hashable]
+    ) -> Iterator[dict[Var, Hashable]]:
+        each = (range(self._size) if v.sort == self._sort else (object(),) for v in variables)
+        for row in product(*each):
+            last = self._work < 0  # it evaluates to unknown, and so stands for all further rows
+            yield {**values, **dict(zip(variables, row, strict=True))}
+            if last:
+                return
+
+    def _element(self, term: Term, values: Mapping[Var, Hashable]) -> Hashable:
+        """Return an element's number, or else a key that is equal only for equal values."""
+        self._work -= 1
+        if term.sort == self._sort and self._size == 1:
+            return 0
+        match term:
+            case Var() if term in values:
+                return values[term]
+            case Apply(symbol) if symbol.kind == "zero" and term.sort == self._sort:
+                return 0
+            case Apply(symbol, arguments) if self._work > 0:
+                return symbol, *(self._element(argument, values) for argument in arguments)
+            case _:
+                return object()
+
+
+def _not(value: bool | None) -> bool | None:
+    return None if value is None else not value
+
+
+def _all(values: Iterable[bool | None]) -> bool | None:
+    found: bool | None = True
+    for value in values:
+        if value is False:
+            return False
+        found = found and value
+    return found
