@@ -21,9 +21,7 @@ from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.shrink import Shrunk
 
-from accordant.api.schedules import schedule_of
 from accordant.model.system import Model
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
 
 _SHORTER: Final = 3.0
 """Seconds for a shorter way."""
@@ -60,6 +58,9 @@ def _found(
     module: Module, model: Model, plan: Plan, claims: Collection[str], seconds: float
 ) -> tuple[Violation, Schedule] | None:
     """Return what breaks one of the claims in a cluster of the plan, as the code has taken it."""
+    from accordant.api.schedules import schedule_of
+    from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+
     if plan.constants or plan.faults != PRESETS["default"] or not claims:
         return None  # an execution may have other constants, and any faults
     cluster = make_cluster(module, plan.sizes)

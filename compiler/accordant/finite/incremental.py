@@ -6,14 +6,16 @@ none for the change, is no longer settled, and is evaluated in full when it is n
 violation is always the result of a full evaluation, and is reported when that would report it.
 
 Deriving and compiling triggers takes milliseconds, more than a cheap property takes in a whole
-campaign. A property gets them only once its full evaluations have cost about as much. That is
-measured in time, which decides how a property is evaluated but never the result.
+campaign. A property gets them only once its full evaluations have cost about as much, and loses
+them between runs if they turn out to be slower. That is measured in time, which decides how a
+property is evaluated but never the result.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Sequence, Set
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from operator import itemgetter
 from time import perf_counter
 from typing import Any, Final
@@ -27,22 +29,34 @@ from accordant.finite.successors import Machine
 from accordant.finite.triggers import Trigger, triggers, violation
 from accordant.model.term import Symbol, Term, negation, subterms, symbols_of
 
-PATIENCE: Final = 100e-6
+PATIENCE: Final = 300e-6
 """Seconds per subterm of a property that its full evaluations may take before it gets triggers."""
 
-_CHEAP: Final = 8e-6
+_CHEAP: Final = 15e-6
 """Seconds of each full evaluation that do not count, since triggers would take as long."""
+
+_SAMPLE: Final = 1e-3
+"""Seconds that one call counts for at most: the process may have been suspended in it."""
 
 
 @dataclass(slots=True, eq=False)
 class _Property:
-    """`budget`: the seconds left until it gets triggers; None if it has them, or can have none."""
+    """`excess` is the time that triggers might have saved; at `budget` the property gets them.
+
+    `seconds` and `calls` are those of its full evaluations without triggers. With triggers, `saved`
+    is the estimated time of the evaluations that were skipped, less that of the triggers.
+    """
 
     name: str
     formula: Term
     footprint: frozenset[Symbol]
     holds: Callable[..., Any]
-    budget: float | None
+    budget: float
+    excess: float = 0.0
+    seconds: float = 0.0
+    calls: int = 0
+    saved: float = 0.0
+    derived: bool = False
     incremental: bool = False
     settled: bool = False
 
@@ -54,21 +68,21 @@ class _Search:
     owner: _Property
     trigger: Trigger
     select: Callable[[Row], Row]
-    finds: Callable[..., Any] | None = field(default=None, repr=False)
+    finds: Callable[..., Any] | None = None
 
 
 class Properties:
     """Some properties of a model, evaluated in the states of one run after another."""
 
     def __init__(self, machine: Machine, names: Iterable[str], patience: float = PATIENCE) -> None:
-        """With a `patience` of zero all properties get triggers at once, and with infinity none."""
+        """With a `patience` of zero properties always have triggers, and with infinity never."""
         self._machine = machine
         self._names = tuple(names)
         self._patience = patience
         self._properties: list[_Property] = []
         self._searches: dict[Event, list[_Search]] = {}
-        self._any_incremental = False
         self._readers: dict[frozenset[Symbol], list[_Property]] = {}
+        self._journaling = False
 
     def follow(self, state: LiveState) -> None:
         """Begin a run in `state`, of which nothing is known."""
@@ -76,6 +90,9 @@ class Properties:
         self._properties = self._properties or [self._property(name) for name in self._names]
         for one in self._properties:
             one.settled = False
+            if one.incremental and one.saved < 0 < self._patience:
+                one.incremental, one.excess, one.budget = False, 0.0, 4 * one.budget
+        self._journaling = any(one.incremental for one in self._properties)
 
     def violated(self, changed: Set[Symbol] | None = None) -> list[str]:
         """Return the properties that do not hold, of those that mention a `changed` symbol.
@@ -87,19 +104,22 @@ class Properties:
         structure, found = self._state.structure, []
         for one in self._properties if changed is None else self._reading(frozenset(changed)):
             if one.settled and changed is not None:
+                one.saved += one.seconds / one.calls
                 continue
-            if one.budget is None:
-                holds = one.holds(structure)
-            else:
-                started = perf_counter()
-                holds = one.holds(structure)
-                one.budget -= max(0.0, perf_counter() - started - _CHEAP)
-                if one.budget <= 0:
-                    self._derive(one)
+            started = perf_counter()
+            holds = one.holds(structure)
+            if not one.incremental:
+                seconds = perf_counter() - started
+                one.seconds += seconds if seconds < _SAMPLE else _SAMPLE
+                one.calls += 1
+                if seconds > _CHEAP:
+                    one.excess += min(seconds, _SAMPLE) - _CHEAP
+                if one.excess >= one.budget:
+                    self._use_triggers(one)
             one.settled = holds and one.incremental
             if not holds:
                 found.append(one.name)
-        if self._any_incremental:
+        if self._journaling:
             self._state.journal = Journal()
         return found
 
@@ -108,7 +128,7 @@ class Properties:
         compiled = self._machine.properties[name]
         # Quorums of things are counted, not listed, so no new element stands for a new quorum.
         counted = any(map(is_met, symbols_of(formula)))
-        budget = None if counted else self._patience * sum(1 for _ in subterms(formula))
+        budget = math.inf if counted else self._patience * sum(1 for _ in subterms(formula))
         return _Property(name, formula, compiled.footprint, compiled.function, budget)
 
     def _reading(self, symbols: frozenset[Symbol]) -> Sequence[_Property]:
@@ -118,15 +138,17 @@ class Properties:
             self._readers[symbols] = found
         return found
 
-    def _derive(self, one: _Property) -> None:
-        model = self._machine.model
-        computed = computed_sorts(model)
-        negated = violation(one.formula, computed)
-        for trigger in triggers(negated, {d.sort for d in model.sorts if d.grows} - computed):
-            search = _Search(one, trigger, _selector(trigger.columns))
-            self._searches.setdefault(trigger.event, []).append(search)
-        one.holds = self._machine.compile(negation(negated)).function
-        one.budget, one.incremental, self._any_incremental = None, True, True
+    def _use_triggers(self, one: _Property) -> None:
+        if not one.derived:
+            model = self._machine.model
+            computed = computed_sorts(model)
+            negated = violation(one.formula, computed)
+            for trigger in triggers(negated, {d.sort for d in model.sorts if d.grows} - computed):
+                search = _Search(one, trigger, _selector(trigger.columns))
+                self._searches.setdefault(trigger.event, []).append(search)
+            one.holds = self._machine.compile(negation(negated)).function
+        one.derived = one.incremental = self._journaling = True
+        one.saved = one.budget / 4  # a margin for the first few steps
 
     def _unsettle(self, journal: Journal) -> None:
         """Run the triggers for all that has changed since the last call."""
@@ -135,17 +157,20 @@ class Properties:
             one.settled = False
         for event, rows in journal.events(structure):
             for search in self._searches.get(event, ()):
-                if not search.owner.settled:
+                one, finds = search.owner, search.finds
+                if not one.settled:
                     continue
-                finds = search.finds
                 if finds is None:
                     trigger = search.trigger
                     compiled = self._machine.compile(trigger.formula, trigger.parameters)
                     finds = search.finds = compiled.function
+                started = perf_counter()
                 for arguments in set(map(search.select, rows)):
                     if finds(structure, *arguments):
-                        search.owner.settled = False
+                        one.settled = False
                         break
+                seconds = perf_counter() - started
+                one.saved -= seconds if seconds < _SAMPLE else _SAMPLE
 
 
 def _selector(columns: tuple[int, ...]) -> Callable[[Row], Row]:

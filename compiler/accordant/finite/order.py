@@ -14,6 +14,9 @@ from typing import Any, TypeAlias
 Element: TypeAlias = Any
 Pair: TypeAlias = tuple[Element, ...]
 
+_KEPT = 5000
+"""The tables of an order with at most so many pairs keep those that were asked for."""
+
 
 class Order(Set[Pair]):
     """All pairs (low, high) of elements that are given in ascending order, without repetition.
@@ -99,15 +102,15 @@ class OrderTable(dict[Any, list[Pair]]):
         super().__init__()
         self._order = order
         self._columns = columns
+        self._keeps = len(order) <= _KEPT
 
     def __missing__(self, key: Any) -> list[Pair]:
-        match self._columns:
-            case (0,):
-                return self._order.above(key)
-            case (1,):
-                return self._order.below(key)
-            case _:
-                return [key] if key in self._order else []
+        if len(self._columns) > 1:
+            return [key] if key in self._order else []
+        pairs = self._order.below(key) if self._columns[0] else self._order.above(key)
+        if self._keeps and pairs:
+            self[key] = pairs
+        return pairs
 
     def get(self, key: Any, default: Any = None) -> Any:
         """Return the pairs, `default` if there are none."""

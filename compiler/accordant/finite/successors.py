@@ -276,10 +276,14 @@ def initial_structure(model: Model, rigid: Structure) -> Structure:
                 machine(model).initial.below(rigid, update.symbol, ())
             )
             continue
-        rows = {
-            row: evaluate(update.value, rigid, dict(zip(update.formals, row, strict=True)))
-            for row in table_rows(rigid, update.symbol)
-        }
+        every = list(table_rows(rigid, update.symbol))
+        if every and not free_variables(update.value):
+            rows = dict.fromkeys(every, evaluate(update.value, rigid, {}))
+        else:
+            rows = {
+                row: evaluate(update.value, rigid, dict(zip(update.formals, row, strict=True)))
+                for row in every
+            }
         if update.symbol.result == BOOL:
             relations[update.symbol] = frozenset(row for row, holds in rows.items() if holds)
         else:

@@ -8,6 +8,7 @@ the `Job`, then each piece, which is answered before the next is looked at.
 
 from __future__ import annotations
 
+import gc
 import os
 import pickle
 import queue
@@ -19,9 +20,13 @@ from typing import IO, Any
 from accordant_common.processes import pipe_for_answers
 from accordant_common.workers.pool import Job, Lost
 
+_ALLOCATIONS = 50_000
+"""Between garbage collections. Jobs make many small objects and few cycles."""
+
 
 def main() -> None:
     """Answer pieces until the input ends."""
+    gc.set_threshold(_ALLOCATIONS)
     answers = pipe_for_answers()
     messages: queue.SimpleQueue[bytes] = queue.SimpleQueue()
     threading.Thread(target=_read, args=(sys.stdin.buffer, messages), daemon=True).start()

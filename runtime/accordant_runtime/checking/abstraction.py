@@ -24,7 +24,6 @@ from typing import Any, TypeAlias, assert_never, cast
 from accordant.finite.counted import Met
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER, is_keyed
-from accordant.finite.listed import listed
 from accordant.finite.live import LiveState
 from accordant.finite.quorums import quorum_number
 from accordant.finite.stepping import Change
@@ -60,10 +59,12 @@ from accordant.model.sorts import (
     RoleSort,
     SetSort,
 )
-from accordant.model.system import Action, Model
-from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, children
+from accordant.model.system import Action
+from accordant.model.term import BOOL, INT, Sort, Symbol, Var
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.checking.extents import headroom as headroom
+from accordant_runtime.checking.extents import integer_carrier, listed_quorums, spare_values
 from accordant_runtime.checking.shared import SharedRows, initial_integers
 from accordant_runtime.contract import Message, Module, NodeId, Role
 from accordant_runtime.integers import show
@@ -150,10 +151,8 @@ class Abstraction:
         self._kinds = {declaration.sort: declaration for declaration in model.sorts}
         self._layouts = {role.name: role for role in model.roles}
         # How far the carrier of a counter goes on above what the run has spoken of.
-        self._spare = {
-            sort: headroom(model, successor) for sort, successor in model.counters.items()
-        }
-        self._listed = listed(model)
+        self._spare = spare_values(machine)
+        self._listed = listed_quorums(machine)
         self._size = 0  # how often a carrier has grown
         self.members: dict[Sort, set[Hashable]] = {}
         self._highest: dict[Sort, Any] = {Sort(n): zero for n, zero in module.ORDEREDS.items()}
@@ -569,7 +568,8 @@ class Abstraction:
                     self.members[sort] = set()
                 case _:
                     assert_never(declaration)
-        self._count_quorums(parameters(module, cluster))
+        values = parameters(module, cluster)
+        self._count_quorums(values)
         self._constants(code)  # puts their values into `members`; blanks are not known yet
         for shared in self._shared:
             shared.results()
@@ -608,8 +608,8 @@ class Abstraction:
         try:
             rigid = rigid_structure(
                 self._model,
-                carriers,
-                parameters=parameters(module, cluster),
+                {**carriers, **integer_carrier(self._machine, tuple(values.items()))},
+                parameters=values,
                 owners=owners,
                 constants=constants | {symbol: {} for symbol in keyed},
             )
@@ -643,27 +643,6 @@ class Abstraction:
                     f"{totals[quorum.of.name]} nodes of {quorum.of} form {number:,} {quorum.sort} "
                     "sets, too many to check a run; use fewer nodes"
                 )
-
-
-def headroom(model: Model, following: Symbol) -> int:
-    """Return how many values of a counter one step may count on to, 1 at least.
-
-    Each is a parameter of its action, or a variable of a loop, to which the guard or an update
-    leads by the symbol `following`; or it is picked above a bound.
-    """
-
-    def steps(term: Term) -> set[Term]:
-        found = {last for child in children(term) for last in steps(child)}
-        if isinstance(term, Apply) and term.symbol == following:
-            found.add(term.arguments[1])
-        return found
-
-    found = [1]
-    for action in model.actions:
-        terms = (action.guard, *(c.formula for c in action.contents))
-        picks = {variable for variable in action.fresh if variable.sort == following.arguments[0]}
-        found.append(len(picks.union(*map(steps, terms))))
-    return max(found)
 
 
 def field_values(message: Any) -> list[Any]:

@@ -266,7 +266,8 @@ class Simulation:
                 if effects is None and not self._failed:
                     continue  # the role has no such handler
             else:
-                if observer is not None and self._put_off(event):
+                handled = _handled(kind, node.id, content, about) if watching else None
+                if observer is not None and handled is not None and self._put_off(event, handled):
                     continue
                 if kind == TIMEOUT:
                     if not node.claim(content, about):
@@ -276,8 +277,8 @@ class Simulation:
                 if not node.healthy:
                     mishaps.miss(node, content, about if kind == DELIVER else None)
                     continue
-                if watching:
-                    effects = self._step(node, _handled(kind, node.id, content, about))
+                if handled is not None:
+                    effects = self._step(node, handled)
                 else:
                     try:
                         if kind == DELIVER:
@@ -436,12 +437,12 @@ class Simulation:
         """End the run with a step in which the code's own `assert` has failed."""
         self._failed = failed_assertion(node.code, error)
 
-    def _put_off(self, event: Event) -> bool:
+    def _put_off(self, event: Event, step: Handled) -> bool:
         """Put an event off if the environment may not let it happen now."""
         _, _, kind, node, content, about = event
         if not node.healthy or (kind == TIMEOUT and node.timers.get(content) != about):
             return False
-        observer, step = self._witness.observer, _handled(kind, node.id, content, about)
+        observer = self._witness.observer
         if self._declared is not None:
             step = self._declared.stamped(step)
         if observer is None or observer.permits(step):

@@ -1,0 +1,118 @@
+"""The speed of checked simulation, against an earlier commit in the same run.
+
+    python -m benchmarks.checking [--baseline COMMIT] [--rounds N] [--seeds N] [PROTOCOL ...]
+
+Each tree runs its own `accordant simulate` on its own module, in turn. Times are the CPU time of
+the command with its workers, and the least of all rounds counts. The rate leaves out what the
+command takes with a single step: imports, compiling the spec, and starting workers.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import math
+import os
+import resource
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+ROOT: Final = Path(__file__).parents[1]
+NODES: Final = {
+    "paxos": "Acceptor=5,Proposer=2,Learner=2",
+    "flexible_paxos": "q1=2,q2=2",
+    "reliable_broadcast": "Node=4,f=1",
+}
+
+
+@dataclass(slots=True)
+class Measured:
+    """The least times of one tree so far, and what its runs did."""
+
+    tree: Path
+    whole: float = math.inf
+    startup: float = math.inf
+    steps: int = 0
+    outcome: object = None
+
+    @property
+    def rate(self) -> float:
+        """Checked steps per second of CPU time, after startup."""
+        return self.steps / max(self.whole - self.startup, 0.001)
+
+    def measure(self, protocol: str, seeds: int) -> None:
+        """Take one more round."""
+        seconds, _ = simulate(self.tree, protocol, "--seeds", str(seeds), "--steps", "1")
+        self.startup = min(self.startup, seconds)
+        seconds, result = simulate(self.tree, protocol, "--seeds", str(seeds))
+        self.whole, self.steps = min(self.whole, seconds), result["steps"]
+        self.outcome = [result[field] for field in ("steps", "ignored", "outputs", "faults")]
+
+
+def simulate(tree: Path, protocol: str, *options: str) -> tuple[float, Any]:
+    """Return the CPU time and the result of the command in a source tree."""
+    words = ["simulate", f"generated/{protocol}.py", "--json", *options]
+    words += ["--nodes", NODES[protocol]] if protocol in NODES else []
+    path = os.pathsep.join(str(tree / part) for part in ("compiler", "runtime"))
+    environment = {**os.environ, "PYTHONPATH": path, "PYTHONDONTWRITEBYTECODE": ""}
+    before = _children()
+    done = subprocess.run(
+        [sys.executable, "-m", "accordant", *words],
+        cwd=tree,
+        env=environment,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    if done.returncode not in (0, 4):  # in a single step no handler may run
+        raise SystemExit(
+            f"accordant {' '.join(words)} failed in {tree}:\n{done.stdout}{done.stderr}"
+        )
+    return _children() - before, json.loads(done.stdout)
+
+
+def _children() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def main() -> int:
+    """Measure and print a table."""
+    parser = argparse.ArgumentParser(description="Measure checked simulation against a commit.")
+    parser.add_argument("protocols", nargs="*", default=["paxos"], metavar="PROTOCOL")
+    parser.add_argument("--baseline", default="4bbd483", metavar="COMMIT")
+    parser.add_argument("--rounds", type=int, default=3, metavar="N")
+    parser.add_argument("--seeds", type=int, default=100, metavar="N")
+    options = parser.parse_args()
+    archive = subprocess.run(
+        ["git", "archive", options.baseline], cwd=ROOT, stdout=subprocess.PIPE, check=False
+    )
+    if archive.returncode:
+        print(f"this checkout has no commit {options.baseline}", file=sys.stderr)
+        return 2
+    print("| protocol | steps/s | baseline | ratio | command, s | baseline | ratio | same runs |")
+    print("| --- " * 8 + "|")
+    with TemporaryDirectory(prefix="accordant-baseline-") as folder:
+        subprocess.run(["tar", "-x"], input=archive.stdout, cwd=folder, check=True)
+        for protocol in options.protocols:
+            new, old = Measured(ROOT), Measured(Path(folder))
+            for one in (new, old):
+                simulate(one.tree, protocol, "--seeds", "1")  # writes the bytecode
+            for _ in range(max(1, options.rounds)):
+                new.measure(protocol, options.seeds)
+                old.measure(protocol, options.seeds)
+            print(
+                f"| {protocol} | {new.rate:,.0f} | {old.rate:,.0f} | {new.rate / old.rate:.1f} "
+                f"| {new.whole:.1f} | {old.whole:.1f} | {old.whole / new.whole:.1f} "
+                f"| {'yes' if new.outcome == old.outcome else 'no'} |",
+                flush=True,
+            )
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
