@@ -24,7 +24,9 @@ from accordant.report.html.document import Part
 from accordant.report.json.simulate import violation_data
 from accordant.report.text.simulate import replay_lines, step_lines
 
-Verdict: TypeAlias = Literal["no violation", "violation", "nothing checked", "unfinished"]
+Verdict: TypeAlias = Literal[
+    "no violation", "violation", "nothing checked", "unknown", "unfinished"
+]
 
 
 @dataclass(frozen=True, kw_only=True, repr=False, eq=False)
@@ -48,7 +50,7 @@ def run_schedule(
     check: Literal["every", "end"],
 ) -> SimulateResult:
     """Run a schedule, or the one in a file, on the module from `path`."""
-    schedule = _read(module, given) if isinstance(given, Path) else given
+    schedule = read_schedule(module, given) if isinstance(given, Path) else given
     model = None if one is None else one.model
     try:
         result, violations = _checked_replay(module, model, schedule, check)
@@ -82,7 +84,8 @@ def run_schedule(
     )
 
 
-def _read(module: Module, file: Path) -> Schedule:
+def read_schedule(module: Module, file: Path) -> Schedule:
+    """Return the schedule in a file. Raises `UsageError`."""
     try:
         text = read_data(file)
     except OSError as error:

@@ -14,6 +14,7 @@ from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.load import LoadError, load, locate
 from accordant_runtime.membership import ClusterError, by_role, make_cluster, parameters
+from accordant_runtime.playing.connection import PlayError
 from accordant_runtime.schedule import Schedule, dumps
 from accordant_runtime.simulation.campaign import (
     CampaignError,
@@ -46,6 +47,8 @@ from accordant.report.text.plurals import plural
 from accordant.report.text.simulate import campaign_lines, failure_lines, step_lines
 
 if TYPE_CHECKING:
+    from accordant_runtime.playing.cast import Player
+
     from accordant.api.mixed import Mixed
 
 _CHOICES = 32
@@ -71,6 +74,9 @@ def simulate(
     spec: PathLike | None = None,
     replay: PathLike | Schedule | None = None,
     save: bool | PathLike = False,
+    play: Mapping[str, Player] | None = None,
+    play_timeout: float | None = None,
+    allow_omissions: bool = False,
     jobs: int | None = None,
     workers: str | None = None,
     progress: Callback | None = None,
@@ -79,9 +85,11 @@ def simulate(
 
     With `replay`, a saved schedule runs in place of the seeds. `save` is the file for the shrunk
     schedule of a violation; True names it after the seed. With `previous` or `mode`, the nodes
-    start in earlier versions and upgrade during each run; `module` may then be a spec.
+    start in earlier versions and upgrade during each run; `module` may then be a spec. `play`
+    maps roles or nodes to your own code, which then runs in place of the generated code.
     """
-    calls.check_flags(safety_only=safety_only)
+    calls.check_flags(safety_only=safety_only, allow_omissions=allow_omissions)
+    calls.check_limits(play_timeout=play_timeout)
     calls.check_integers(1, seeds=seeds, steps=steps)
     calls.check_integers(None, first_seed=first_seed)
     calls.check_choice("check", check, "every", "end", "off")
@@ -89,6 +97,10 @@ def simulate(
     if mode is not None:
         calls.check_choice("mode", mode, *MODES)
     old = previous_of(previous)
+    if play is None and (allow_omissions or play_timeout is not None):
+        raise UsageError("--allow-omissions and --play-timeout need --play")
+    if play is not None and (old or mode or workers or check != "every"):
+        raise UsageError("--play cannot be combined with --from, --mode, --workers or --check")
     path = locate(calls.path_of("module", module, library.module))
     target = save if isinstance(save, bool) else calls.path_of("save", save)
     with calls.calling(progress) as call:
@@ -107,7 +119,19 @@ def simulate(
                 code, file, named = load(path), path, str(path)
                 call.begin(code.PROTOCOL)
                 if check != "off":
-                    one = compile_spec_of(code, path, source, "run without checks with --check off")
+                    advice = "restore the spec" if play else "run without checks with --check off"
+                    one = compile_spec_of(code, path, source, advice)
+            test = None
+            if play is not None:
+                from accordant.api.play import ModelBasedTest
+
+                assert one is not None
+                how = {"invariants": not safety_only, "omissions": allow_omissions}
+                test = ModelBasedTest(
+                    call, code, path, source, one.model, play, play_timeout, **how
+                )
+                if taken is not None:
+                    return call.report(test.replay(taken))
             if taken is not None:
                 when: Literal["every", "end"] = "end" if check == "end" else "every"
                 return call.report(run_schedule(code, path, one, taken, when))
@@ -127,12 +151,15 @@ def simulate(
                 jobs=calls.processes(jobs),
                 invariants=not safety_only,
             )
+            if test is not None:
+                return call.report(test.campaign(plan, target))
             with calls.worker_pool(workers) as pool:
                 result = run_campaign(plan, partial(_advance, call, code, path), pool)
             return call.report(_result(code, one, plan, result, target, call, path, named))
         except CheckingError as error:
-            raise UsageError(f"{error}, or run without checks with --check off") from None
-        except (LoadError, ClusterError, ConfigError, CampaignError) as error:
+            advice = "" if play else ", or run without checks with --check off"
+            raise UsageError(f"{error}{advice}") from None
+        except (LoadError, ClusterError, ConfigError, CampaignError, PlayError) as error:
             raise UsageError(str(error)) from None
 
 

@@ -9,6 +9,7 @@ import accordant
 from accordant.api.verdicts import Settings
 from accordant.api.verify import verify_all
 from accordant.command.output import output
+from accordant.command.play_options import players_of
 from accordant.interrupts import INTERRUPTED, interruptible
 from accordant.report.text.plurals import plural
 
@@ -98,6 +99,9 @@ def simulate(options: Namespace) -> int:
             spec=options.spec,
             replay=options.replay,
             save=options.save or True,
+            play=players_of(options.play),
+            play_timeout=options.play_timeout,
+            allow_omissions=options.allow_omissions,
             jobs=options.jobs,
             workers=options.workers,
             progress=shown,

@@ -22,6 +22,7 @@ from accordant.command.cluster_options import (
 )
 from accordant.command.infer_options import add_infer, add_inference
 from accordant.command.members_options import add_members
+from accordant.command.play_options import add_play
 from accordant.command.publish import add_publishing
 from accordant.command.workers import workers_option
 from accordant.modelcheck import LIVENESS_STATES
@@ -222,7 +223,8 @@ def _simulate_options(commands: argparse._SubParsersAction[Parser]) -> None:
         description=(
             "Simulate a cluster of generated code with many random seeds. The spec's properties "
             "are evaluated, and every step is checked for conformance to the model. Exit code 0: "
-            "no violation; 1: a violation; 2: invalid input; 4: no handler ran."
+            "no violation; 1: a violation; 2: invalid input; 3: undecided (only with --play); "
+            "4: no handler ran."
         ),
     )
     parser.add_argument("module", type=library.module, metavar="MODULE")
@@ -265,6 +267,7 @@ def _simulate_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "start the nodes in this version, and upgrade them during each run",
         "the kind of upgrade (default: the most that was proved, else rolling)",
     )
+    add_play(parser)
     parser.file("--replay", "replay this schedule instead of running seeds")
     parser.file(
         "--save", "where to write the shrunk schedule of a violation (default: violation-SEED.json)"

@@ -59,7 +59,8 @@ class Runner(Protocol):
     They are `nodes`, `answers`, `constants` and `shared`, as in `Cluster`. With `check`, what the
     nodes do is held to the model of the module's spec, if the spec is where the module says.
     `upgrade_to` is a newer module that the body may pass to `cluster.upgrade`, and
-    `upgrade_options` are the options that it passes with it.
+    `upgrade_options` are the options that it passes with it. On the simulator, `play`,
+    `play_timeout` and `allow_omissions` are as for `accordant.simulate`.
     """
 
     def __call__(
@@ -87,6 +88,14 @@ def accordant_simulator() -> Runner:
     from accordant.pytest_plugin.runners import run_on_simulator
 
     return run_on_simulator
+
+
+@pytest.fixture
+def accordant_play(tmp_path: Path) -> Callable[..., Any]:
+    """Test your own code against a spec: `accordant_play(module, {"Role": code}, **options)`."""
+    from accordant.pytest_plugin.played import run_model_based_test
+
+    return partial(run_model_based_test, tmp_path)
 
 
 @pytest.fixture(params=["simulator", "cluster"])

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import time
 import warnings
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import lru_cache
 from pathlib import Path
@@ -32,6 +32,8 @@ from accordant_runtime.cluster.simulated_upgrade import UpgradingCluster
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.contract import Module
 from accordant_runtime.load import LoadError, ModuleLike, load, locate
+from accordant_runtime.playing.cast import TIMEOUT, Cast, Player
+from accordant_runtime.playing.connection import PlayError
 
 from accordant.api.mixed import for_simulation, for_traces
 from accordant.api.upgrade_plan import Plan
@@ -41,6 +43,7 @@ from accordant.diagnostics.render import render
 from accordant.errors import UsageError
 from accordant.frontend import compile_file, compile_spec_of, is_built_from
 from accordant.model.system import Model
+from accordant.pytest_plugin.played import PlayedCluster
 from accordant.report.text.trace import HEADLINES, why_unfinished
 from accordant.syntax import load as load_spec
 
@@ -57,9 +60,22 @@ def run_on_simulator(
     check: bool = True,
     upgrade_to: ModuleLike | None = None,
     upgrade_options: UpgradeOptions | None = None,
+    play: Mapping[str, Player] | None = None,
+    play_timeout: float = TIMEOUT,
+    allow_omissions: bool = False,
     **options: Any,
 ) -> None:
     """Run a body on the simulator; see `Runner`."""
+    if play is not None:
+        if upgrade_to is not None or not check:
+            _fail("`play` cannot be combined with `upgrade_to` or `check=False`")
+        with _reported():
+            cast = Cast(load(module), play, play_timeout)
+            if (model := _model(locate(module))) is None:
+                _fail(f"`play` needs the spec of {locate(module)}, which was not found")
+            with cast.running():
+                _run(PlayedCluster(cast, model, allow_omissions, **options), body)
+        return
     if upgrade_to is not None:
         with _reported():
             old, new = load(module), load(upgrade_to)
@@ -85,6 +101,8 @@ def run_on_processes(
     **options: Any,
 ) -> None:
     """Run a body on processes, which leave what they have in `directory`; see `Runner`."""
+    if "play" in options:
+        _fail("`play` needs virtual time: use the fixture `accordant_simulator`")
     with _reported():
         plan = _upgrade(module, upgrade_to) if check and upgrade_to is not None else None
     model = _model(locate(module)) if check and plan is None else None
@@ -124,7 +142,7 @@ def _reported() -> Iterator[None]:
         yield
     except SpecError as error:
         _fail(render(error.diagnostics, color=False))
-    except (UsageError, LoadError, TraceError) as error:
+    except (UsageError, LoadError, TraceError, PlayError) as error:
         _fail(str(error))
 
 

@@ -83,7 +83,7 @@ def failure_lines(
     schedule = broken.reproduced.shrunk.schedule
     length = plural(len(schedule.steps), "step")
     yield (f"{'reached in' if broken.seed is None else 'shrunk to'} {length}:")
-    yield from _numbered(module, schedule)
+    yield from numbered(module, schedule)
     if saved is not None:
         yield (f"to replay: accordant simulate {path} --replay {saved}")
 
@@ -93,7 +93,7 @@ def replay_lines(
 ) -> Iterator[str]:
     """Yield the report on a replayed schedule."""
     yield (f"{module.PROTOCOL}: {plural(len(schedule.steps), 'step')} replayed")
-    yield from _numbered(module, schedule)
+    yield from numbered(module, schedule)
     codec = Codec(module)
     for told in result.outputs:
         output = json.dumps(codec.encode_message(told.output))
@@ -106,7 +106,8 @@ def replay_lines(
         yield ("no violation")
 
 
-def _numbered(module: Module, schedule: Schedule) -> Iterator[str]:
+def numbered(module: Module, schedule: Schedule) -> Iterator[str]:
+    """Yield the constants and the numbered steps of a schedule."""
     if shared := encode_shared(module, schedule.cluster):
         yield f"       shared constants: {json.dumps(shared)}"
     if (mixture := mixture_of(module)) is not None:

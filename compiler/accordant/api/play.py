@@ -1,0 +1,225 @@
+"""`accordant.simulate(play=…)`: model-based testing of the user's own code."""
+
+from __future__ import annotations
+
+import shlex
+import time
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from accordant_runtime.contract import Module
+from accordant_runtime.membership import by_role, make_cluster, parameters
+from accordant_runtime.playing.campaign import (
+    Played,
+    completed,
+    play_schedule,
+    play_seed,
+    shrunk,
+)
+from accordant_runtime.playing.cast import TIMEOUT, Cast, Player
+from accordant_runtime.playing.directed import directed
+from accordant_runtime.playing.monitor import PlayedMonitor
+from accordant_runtime.schedule import Schedule, dumps
+from accordant_runtime.simulation.campaign import Plan
+from accordant_runtime.step import Start
+
+from accordant.api.calls import Call
+from accordant.api.overwriting import schedule_path
+from accordant.api.replay import SimulateResult, read_schedule
+from accordant.api.result import Views, joined
+from accordant.api.schedules import schedule_of
+from accordant.model.system import Model
+from accordant.report.ci.outcome import Outcome
+from accordant.report.text.play import PlayReport, play_data, play_lines
+from accordant.report.text.plurals import plural
+from accordant.report.text.simulate import step_lines
+from accordant.verdict import Reachable, Trace
+
+_SCENARIO_SECONDS: Final = 5.0
+_COUNTEREXAMPLE_SECONDS: Final = 5.0
+
+
+class ModelBasedTest:
+    """One call, on the module from `path`. `spec` is the spec's path, if that was given."""
+
+    def __init__(
+        self,
+        call: Call,
+        module: Module,
+        path: Path,
+        spec: Path | None,
+        model: Model,
+        players: Mapping[str, Player],
+        timeout: float | None,
+        *,
+        invariants: bool,
+        omissions: bool,
+    ) -> None:
+        self._call, self._path, self._model = call, path, model
+        self._cast = Cast(module, players, timeout or TIMEOUT)
+        self._invariants, self._omissions = invariants, omissions
+        self._started = time.perf_counter()
+        self._report = PlayReport({name: str(code) for name, code in self._cast.players.items()})
+        self._command = ["accordant", "simulate", str(path)]
+        self._command += [] if spec is None else ["--spec", str(spec)]
+        for name, code in self._report.players.items():
+            self._command += ["--play", f"{name}={code}"]
+        self._command += ["--allow-omissions"] * omissions + ["--safety-only"] * (not invariants)
+        self._command += [] if timeout is None else ["--play-timeout", f"{timeout:g}"]
+
+    def _prepare(self, cluster: object) -> None:
+        self._cast.check(cluster)
+        self._played = self._cast.played(cluster)
+        self._roles = sorted(set(self._played.values()))
+        how = {"invariants": self._invariants, "omissions": self._omissions}
+        self._monitor = PlayedMonitor(self._model, self._cast, self._roles, **how)
+
+    def replay(self, given: Path | Schedule) -> SimulateResult:
+        """Run one schedule."""
+        schedule = read_schedule(self._cast.module, given) if isinstance(given, Path) else given
+        self._prepare(schedule.cluster)
+        with self._cast.running():
+            run = self._count(self._schedule(schedule))
+        self._report.replayed = run
+        self._report.failure = None if run.violation is None else run
+        self._measure()
+        return self._result()
+
+    def campaign(self, plan: Plan, save: bool | Path) -> SimulateResult:
+        """Run the spec's executions, the directed schedules and the seeds, up to a failure."""
+        report = self._report
+        self._prepare(make_cluster(self._cast.generated, plan.sizes))
+        with self._cast.running():
+            for report.origin, report.seed, run in self._runs(plan):
+                if self._count(run).violation is not None:
+                    report.failure = run
+                    break
+            self._measure()
+            if report.failure is not None:
+                advance = partial(self._call.advance, 0, None, "shrinking the failure")
+                short = shrunk(self._monitor, report.failure, advance)
+                if short is not None and short.violation is not None:
+                    report.failure, report.shrunk = short, True
+                elif not report.failure.undecided:
+                    report.flaky = True
+                self._save(report.failure.schedule, save)
+        return self._result()
+
+    def _runs(self, plan: Plan) -> Iterator[tuple[str, int | None, Played]]:
+        """Yield each run, with where it comes from, and its seed if it has one."""
+        call, report, module = self._call, self._report, self._cast.generated
+        # Code that does not start is reported before any search.
+        empty = play_seed(self._monitor, replace(plan, steps=0), plan.first_seed).schedule
+        yield (
+            "the first start",
+            None,
+            self._schedule(empty.with_steps(tuple(map(Start, self._played)))),
+        )
+        for name, trace in self._executions(plan):
+            schedule = None if trace is None else schedule_of(self._model, trace, module)
+            if schedule is None:
+                report.unavailable.append(name)
+            elif self._cast.played(schedule.cluster):
+                report.executions.append(name)
+                yield name, None, self._schedule(schedule)
+        advance = partial(call.advance, 0, None, "choosing directed schedules")
+        report.directed = found = directed(plan, module, self._played, advance)
+        for number, schedule in enumerate(found.schedules):
+            call.advance(number, len(found.schedules), "directed schedules")
+            yield f"directed schedule {number + 1}", None, self._schedule(schedule)
+        for seed in range(plan.first_seed, plan.first_seed + plan.seeds):
+            call.advance(report.seeds, plan.seeds, plural(report.steps, "step"))
+            report.seeds += 1
+            yield f"seed {seed}", seed, play_seed(self._monitor, plan, seed)
+
+    def _executions(self, plan: Plan) -> Iterator[tuple[str, Trace | None]]:
+        """Yield the spec's scenarios, and a counterexample if the module is not proved.
+
+        They have their own constants and faults, so a plan that restricts these has none.
+        """
+        from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+        from accordant.modelcheck.scenarios.search import decide
+
+        model, module = self._model, self._cast.generated
+        if plan.constants or not plan.faults.crash_interval:
+            return
+        for scenario in model.scenarios:
+            self._call.advance(0, None, f"finding scenario {scenario.name}")
+            verdict = decide(model, scenario, _SCENARIO_SECONDS).verdict
+            trace = verdict.trace if isinstance(verdict, Reachable) else None
+            yield f"scenario {scenario.name}", trace
+        claims = [p.name for p in model.properties if p.kind == "safety"]
+        if claims and not module.PROVED:
+            self._call.advance(0, None, "searching for a counterexample")
+            cluster = make_cluster(module, plan.sizes)
+            sizes = {role: len(ids) for role, ids in by_role(module, cluster).items()}
+            sizes |= parameters(module, cluster)
+            options = ExploreOptions(sizes=sizes, seconds=_COUNTEREXAMPLE_SECONDS, claims=claims)
+            if (found := explore(model, options).found) is not None:
+                yield f"the counterexample to {found.name}", found.trace
+
+    def _schedule(self, schedule: Schedule) -> Played:
+        return play_schedule(self._monitor, completed(self._monitor, schedule))
+
+    def _count(self, run: Played) -> Played:
+        self._report.runs += 1
+        self._report.steps += len(run.schedule.steps)
+        return run
+
+    def _measure(self) -> None:
+        branches, report = self._monitor.branches, self._report
+        report.handled = {role: self._monitor.handled[role] for role in self._roles}
+        report.branches = len(branches.targets)
+        report.unreached = sorted(branches.targets - branches.reached)
+
+    def _save(self, schedule: Schedule, save: bool | Path) -> None:
+        if save is False:
+            return
+        seed = self._report.seed
+        name = "violation.json" if seed is None else f"violation-{seed}.json"
+        file = schedule_path(Path(name)) if save is True else save
+        try:
+            file.write_text(dumps(self._cast.module, schedule), encoding="utf-8")
+        except OSError as error:  # the result is still worth having
+            self._call.warn(f"accordant: cannot write {file}: {error.strerror}\n")
+            return
+        self._report.saved = file
+        self._report.command = shlex.join([*self._command, "--replay", str(file)])
+
+    def _result(self) -> SimulateResult:
+        report, module = self._report, self._cast.module
+        report.seconds = time.perf_counter() - self._started
+        failure, verdict = report.failure, report.verdict
+        violation = failure.violation if failure and verdict == "violation" else None
+        shown = failure or report.replayed
+
+        def outcomes() -> list[Outcome]:
+            from accordant.report.ci.runs import of_simulation
+
+            return of_simulation(
+                str(self._path),
+                module.PROTOCOL,
+                self._model,
+                violation,
+                () if failure is None else step_lines(module, failure.schedule),
+                seed=report.seed,
+                invariants=self._invariants,
+                handled=verdict in ("no violation", "violation"),
+            )
+
+        def data() -> Mapping[str, object]:
+            return play_data(module, report)
+
+        return SimulateResult(
+            protocol=module.PROTOCOL,
+            file=self._path,
+            status=verdict,
+            steps=report.steps,
+            violation=violation,
+            seed=None if failure is None else report.seed,
+            schedule=None if shown is None else shown.schedule,
+            _views=Views(lambda: joined(play_lines(module, report)), data, outcomes),
+        )

@@ -1,0 +1,141 @@
+"""The report of `simulate --play`, as text and as data."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Literal
+
+from accordant_runtime.contract import Module
+from accordant_runtime.playing.branches import Target
+from accordant_runtime.playing.campaign import Played
+from accordant_runtime.playing.directed import Directed
+from accordant_runtime.schedule import dumps
+
+from accordant.report.json.simulate import violation_data
+from accordant.report.text.plurals import plural
+from accordant.report.text.simulate import numbered
+
+
+@dataclass
+class PlayReport:
+    """What a model-based test has done.
+
+    `executions` are the spec's scenarios and counterexamples that ran; for the `unavailable` ones
+    no schedule was found. `origin` and `seed` are those of the last run, which is the `failure` if
+    there is one. A `flaky` failure did not recur when its schedule was replayed.
+    """
+
+    players: Mapping[str, str]
+    runs: int = 0
+    steps: int = 0
+    seeds: int = 0
+    seconds: float = 0.0
+    executions: list[str] = field(default_factory=list)
+    unavailable: list[str] = field(default_factory=list)
+    directed: Directed | None = None
+    handled: Mapping[str, int] = field(default_factory=dict)
+    branches: int = 0
+    unreached: Sequence[Target] = ()
+    replayed: Played | None = None
+    origin: str = "the schedule"
+    seed: int | None = None
+    failure: Played | None = None
+    shrunk: bool = False
+    flaky: bool = False
+    saved: Path | None = None
+    command: str | None = None
+
+    @property
+    def verdict(self) -> Literal["no violation", "violation", "nothing checked", "unknown"]:
+        """The status of the result. A played role that never ran a handler does not pass."""
+        if self.failure is not None:
+            return "unknown" if self.failure.undecided else "violation"
+        checked = any if self.replayed is not None else all
+        return "no violation" if checked(self.handled.values()) else "nothing checked"
+
+
+def play_lines(module: Module, report: PlayReport) -> Iterator[str]:
+    """Yield the report."""
+    runs, steps = plural(report.runs, "run"), plural(report.steps, "step")
+    yield f"{module.PROTOCOL}: {runs}, {steps}, {report.seconds:.1f} s"
+    for name, code in report.players.items():
+        yield f"  played    {name} by `{code}`"
+    if report.replayed is None:
+        yield from _campaign_lines(report)
+    else:
+        yield from numbered(module, report.replayed.schedule)
+        if skipped := report.replayed.skipped:
+            yield f"  skipped   {plural(skipped, 'step')} that this code does not make possible"
+    failure = report.failure
+    if failure is None:
+        idle = ", ".join(role for role, count in report.handled.items() if not count)
+        checked = report.verdict == "no violation"
+        yield "no violation" if checked else f"nothing checked: no played {idle} ran a handler"
+        return
+    if failure.undecided:
+        yield f"unknown: the search for an explanation of a step of {report.origin} ran out"
+        yield f"  {failure.violation}"
+    else:
+        yield f"violation in {report.origin}: {failure.violation}"
+    if report.flaky:
+        yield "The same schedule did not fail again: the code depends on real time or randomness."
+    if report.shrunk:
+        yield f"shrunk to {plural(len(failure.schedule.steps), 'step')}:"
+        yield from numbered(module, failure.schedule)
+    if report.command is not None:
+        yield f"to replay: {report.command}"
+
+
+def _campaign_lines(report: PlayReport) -> Iterator[str]:
+    if report.executions:
+        yield f"  from spec {', '.join(report.executions)}"
+    if report.unavailable:
+        yield f"  not run   {', '.join(report.unavailable)}: no schedule was found in time"
+    if (directed := report.directed) is not None:
+        yield (
+            f"  directed  {plural(len(directed.schedules), 'schedule')}, exposing "
+            f"{directed.exposed} of {plural(directed.mutants, 'mutant')} of the generated code"
+        )
+    if report.seeds:
+        yield f"  random    {plural(report.seeds, 'seed')}"
+    if report.failure is None:  # else the runs have ended early
+        yield f"  branches  {report.branches - len(report.unreached)} of {report.branches} reached"
+        for target in report.unreached:
+            yield f"  never     {target.handler}, line {target.line}: {target.text}"
+
+
+def play_data(module: Module, report: PlayReport) -> dict[str, Any]:
+    """Return what `--json` prints."""
+    failure, directed = report.failure, report.directed
+    violation = None if failure is None else failure.violation
+    return {
+        "protocol": module.PROTOCOL,
+        "verdict": report.verdict,
+        "played": dict(report.players),
+        "runs": report.runs,
+        "seeds": report.seeds,
+        "steps": report.steps,
+        "seconds": report.seconds,
+        "executions": report.executions,
+        "executions_not_run": report.unavailable,
+        "directed": directed
+        and {
+            "schedules": len(directed.schedules),
+            "mutants": directed.mutants,
+            "exposed": directed.exposed,
+        },
+        "handled": dict(report.handled),
+        "branches": report.branches,
+        "unreached": [
+            {"handler": t.handler, "line": t.line, "text": t.text} for t in report.unreached
+        ],
+        "violation": violation
+        and {"seed": report.seed, "origin": report.origin, **violation_data(violation)},
+        "flaky": report.flaky,
+        "schedule": failure and json.loads(dumps(module, failure.schedule)),
+        "saved": None if report.saved is None else str(report.saved),
+        "replay": report.command,
+    }

@@ -1,0 +1,1 @@
+"""Independent participants of two-phase commit, for model-based testing."""
