@@ -26,7 +26,7 @@ from accordant_runtime.step import (
     Tick,
 )
 
-_REPLAYS: Final = 600
+_REPLAYS: Final = 2000
 """The most replays for shrinking."""
 
 _SEARCH_WHILE_SHRINKING: Final = 500
@@ -98,7 +98,7 @@ def completed(monitor: PlayedMonitor, schedule: Schedule) -> Schedule:
 def shrunk(monitor: PlayedMonitor, failure: Played, advance: Callable[[], None]) -> Played | None:
     """Return a short run with the same kind of violation; None if the failure does not recur.
 
-    The result has no violation if the failure was undecided, and its short form has an explanation.
+    The result has no violation if that was undecided and now has an explanation, or was flaky.
     A run that hangs gets few attempts, since each may wait for the time limit.
     """
     wanted = failure.violation
@@ -116,6 +116,7 @@ def shrunk(monitor: PlayedMonitor, failure: Played, advance: Callable[[], None])
 
     schedule = failure.schedule
     monitor.search = _SEARCH_WHILE_SHRINKING if failure.undecided else SEARCH
+    monitor.cast.memos = {}
     try:
         if attempt(schedule) is None:
             return None
@@ -128,5 +129,5 @@ def shrunk(monitor: PlayedMonitor, failure: Played, advance: Callable[[], None])
         replays = _REPLAYS if not wanted.name.endswith(".hangs") else 12
         schedule = shrink(schedule, attempt, max_replays=replays).schedule
     finally:
-        monitor.search = SEARCH
+        monitor.search, monitor.cast.memos = SEARCH, None
     return play_schedule(monitor, schedule)

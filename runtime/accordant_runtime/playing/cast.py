@@ -20,6 +20,7 @@ from accordant_common.processes import interrupts_later
 from accordant_runtime.contract import METHODS, Effects, Module, NodeId, Role
 from accordant_runtime.membership import nodes
 from accordant_runtime.playing.connection import Implementation, PlayError
+from accordant_runtime.playing.memo import Memo, Memoized
 from accordant_runtime.playing.node import PlayedNode, PrivateTimer
 from accordant_runtime.playing.objects import Context, factory_of, imported_factory
 from accordant_runtime.playing.programs import Program
@@ -54,7 +55,8 @@ class Cast:
     """The played nodes of a generated module. `players` are by the name of a role or a node.
 
     `module` is the one to run, and `generated` the original. A played node takes a step by calling
-    `on_step`, which the monitor sets. `nodes` are those of the current run.
+    `on_step`, which the monitor sets. `nodes` are those of the current run. `memos` is set
+    while the runs have the same cluster and constants, and need not be real.
     """
 
     def __init__(
@@ -65,7 +67,8 @@ class Cast:
         self.generated = generated
         self.players = {name: implementation_of(name, given) for name, given in players.items()}
         self.timeout = timeout
-        self.nodes: dict[NodeId, PlayedNode] = {}
+        self.nodes: dict[NodeId, PlayedNode | Memoized] = {}
+        self.memos: dict[NodeId, Memo] | None = None
         self.on_step: Callable[[], Effects] = list
         self._directory: Path | None = None
         self.module = self._module()
@@ -95,13 +98,15 @@ class Cast:
         for number, (id, node) in enumerate(code.items()):
             if (player := self._player(id, node.ROLE)) is not None:
                 (own := self._directory / str(number)).mkdir()
-                self.nodes[id] = PlayedNode(self.module, cluster, node, player, own, self.timeout)
+                played = PlayedNode(self.module, cluster, node, player, own, self.timeout)
+                memo = None if self.memos is None else self.memos.setdefault(id, Memo())
+                self.nodes[id] = played if memo is None else Memoized(played, memo)
 
     def end(self) -> None:
         """Kill the played nodes and remove their directories."""
         with interrupts_later():
             while self.nodes:
-                self.nodes.popitem()[1].crash()
+                self.nodes.popitem()[1].close()
             if self._directory is not None:
                 shutil.rmtree(self._directory, ignore_errors=True)
                 self._directory = None

@@ -144,6 +144,14 @@ class PlayedMonitor(Monitor):
         self._emissions: dict[NodeId, dict[Occurrence, int]] = defaultdict(dict)
         self._awaited: dict[NodeId, type] = dict.fromkeys(code, Start)
 
+    def adapted(self, step: Step) -> Step:
+        """Replace a timeout of the spec by a private one, if a played node has only these."""
+        played = self.cast.nodes.get(step.node)
+        if played is None or not isinstance(step, Timeout) or step.timer in played.timers:
+            return step
+        private = sorted((t for t in played.timers if isinstance(t, PrivateTimer)), key=repr)
+        return replace(step, timer=private[self.step % len(private)]) if private else step
+
     def admits(self, step: Step) -> bool:
         """Whether a replayed step is one that the simulator could take now."""
         awaited = self._awaited.get(step.node)
@@ -388,7 +396,9 @@ class PlayedMonitor(Monitor):
         """Say what the node did, what the spec does, and how the nearest step differs."""
         step, judged = entry.step, self._judged(entry)
         option, differences = min(judged, key=lambda pair: len(pair[1]))
-        if option.action is None or option.action.skips:
+        if _is_private(step) and option.action is None:
+            spec = "no timeout of the spec does this here"
+        elif option.action is None or option.action.skips:
             spec = "the spec ignores this event here"
         else:
             line = "" if option.action.span is None else f" in line {option.action.span.line}"

@@ -142,6 +142,10 @@ class PlayedNode:
         self._connection = None
         return log
 
+    def close(self) -> None:
+        """End the node for good."""
+        self.crash()
+
     def _commit(self) -> None:
         for key, value in self._late:
             if value is None:

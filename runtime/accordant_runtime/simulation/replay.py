@@ -120,7 +120,7 @@ def replay(
     `adapt`, the latest message of the same kind between the two nodes takes the place of one that
     was never sent; `taken` has the steps as they were taken. A step's `now` must be what its
     node's clock reads, except with `skip_impossible`, which corrects it. An observer with a method
-    `admits(step)` can declare further steps impossible.
+    `admits(step)` can declare further steps impossible, and with `adapted(step)` adapt them.
     """
     player = Player(module, schedule)
     taken: list[Entry] = []
@@ -135,11 +135,12 @@ def replay(
         observer.begin(module, schedule.cluster, player.code())
     stopped, failed = False, None
     volatile, missed = volatile_outputs(module), getattr(observer, "missed", None)
+    adapted = getattr(observer, "adapted", lambda step: step)
     admits = getattr(observer, "admits", lambda _: True)
     latest = 0  # where the outputs of the previous step begin
     for index, step in enumerate(schedule.steps):
         if not isinstance(step, Tick):
-            step = player.stamped(step, always=skip_impossible)
+            step = player.stamped(adapted(step) if adapt else step, always=skip_impossible)
         reason = player.obstacle(step)
         if reason is not None and adapt and (other := player.alike(step)) is not None:
             step, reason = other, player.obstacle(other)
