@@ -57,6 +57,8 @@ CLAIMS = {
     "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=2"},
     "tests/examples/test_documentation.py": {"docs/examples.md": "console"},
     "tests/kv/test_moving.py": {"docs/kv.md": "python=1"},
+    "tests/playing/test_javascript.py": {"docs/model-based-testing.md": "sh=1"},
+    "tests/playing/test_objects.py": {"docs/model-based-testing.md": "python=1"},
     "tests/replicated/test_documentation.py": {"docs/replicated.md": "python=3"},
 }
 """For each test file: the pages that it reads, and the kinds of block that it tests there.

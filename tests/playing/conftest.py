@@ -1,0 +1,10 @@
+"""Fixtures for model-based tests."""
+
+import pytest
+from accordant.api.play import ModelBasedTest
+
+
+@pytest.fixture
+def no_scenarios(monkeypatch):
+    """Leave out the model checker's searches, which take most of a short test's time."""
+    monkeypatch.setattr(ModelBasedTest, "_executions", lambda *_: iter(()))
