@@ -125,6 +125,7 @@ def raising_actions(action: Action, found: Sequence[Raising]) -> Iterator[Action
             arming=(),
             restarts=(),
             effects=(),
+            questions=(),
             raises=True,
         )
 

@@ -279,6 +279,7 @@ def _lowered(
         restarts=tuple(scope.effects.restarts(_timers(storage, role))),
         effects=tuple(scope.effects.lowered()),
         branches=tuple(scope.effects.branches),
+        questions=tuple(scope.questions.lowered()),
     )
     if handler.when == "restart":
         disarmed = tuple(_disarmed(timer, node) for timer in _timers(storage, role))

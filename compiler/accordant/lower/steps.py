@@ -45,6 +45,8 @@ from accordant.model.term import (
     ite,
 )
 
+_PREDICATES = types.OptionType | types.SetType
+
 
 class StepScope(Scope):
     """The action so far; `span` is the place of its handler, if that stands in the spec."""
@@ -88,6 +90,7 @@ class StepScope(Scope):
         self.above: list[Term] = []
         self.answers: dict[str, SymbolicValue] = {}
         self.effects = Effects(node, names)
+        self.questions = Effects(node, names)
         self.computes = self.executes = True
         self._at = span  # of the statement that is being lowered
         self._calls = ""  # of procedures; tells apart the instances of an assertion in one
@@ -126,6 +129,12 @@ class StepScope(Scope):
     def ask(self, expression: checked.AskValue) -> SymbolicValue:
         """Return the answer, a new parameter the first time."""
         name = expression.question.name
+        arguments = [
+            self.value(one) if isinstance(one.type, _PREDICATES) else self.packed(one)
+            for one in expression.arguments
+        ]
+        reached = (*self.guard, *(content.formula for content in self._matched), self._path)
+        self.questions.add("output", name, arguments, conjunction(reached), Loop())
         if name not in self.answers:
             shape = self.shapes.of(expression.type)
             variables = self.names.for_shape(shape, name)

@@ -281,7 +281,8 @@ class Action(Placed, frozen=True):
     of the symbols of `Model.timers`, which no proof is about. `restarts` say, in the same form,
     which timers lose their deadline if they are running. `effects` are in program order; unlike
     the histories, which are sets, they say what this very step does, and how often. `branches` are
-    for measuring coverage.
+    for measuring coverage. `questions` are outputs too, one for each `ask`: its condition holds
+    where the node may put that question.
 
     An action that `raises` is no step of a correct node. It is enabled where code would raise while
     it decides whether to take the event, and does nothing but assert `false`.
@@ -294,6 +295,7 @@ class Action(Placed, frozen=True):
         "restarts",
         "effects",
         "branches",
+        "questions",
     )
 
     name: str  # "Acceptor.on_prepare", "Acceptor.crash"
@@ -319,6 +321,7 @@ class Action(Placed, frozen=True):
     raises: bool = False
     loses_timers: bool = False  # as a crash does
     branches: tuple[Branch, ...] = ()
+    questions: tuple[Effect, ...] = ()
 
     @property
     def changed(self) -> frozenset[Symbol]:
