@@ -1,0 +1,296 @@
+"""Reads the declarations of a module, and refuses those whose meaning is not modelled.
+
+Importing an accepted module binds each name once and changes nothing else, so a name means its
+declaration. Accepted classes have no bases and no special methods that change what attribute
+access, equality, hashing or truth mean.
+"""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import hashlib
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any, Final, Literal
+
+LIBRARY: Final = {
+    "_DurableLists": ("26130fff944413ea",),
+    "_DurableSets": ("6e412c746560dfe1", "242e8b7450691e2c"),
+    "_FrozenMap": ("389b6c07139c7989",),
+    "_apply": ("572b3be98ad23165",),
+    "_canonical": ("0e98acd9648dda58",),
+    "_changes": ("3203aef0e6033933", "1538692969629d29"),
+    "_check_opaque": ("1b866fa762bcce0a",),
+    "_order": ("25aac91424bffff4", "ff66bb691e5a11a5"),
+}
+"""The routines that are modelled by their contracts, each with the fingerprints of its texts."""
+
+IMPORTS: Final = ("__future__", "collections.abc", "dataclasses", "enum", "typing")
+_INERT: Final = (
+    *(ast.Constant, ast.Name, ast.Attribute, ast.Subscript, ast.Tuple, ast.List, ast.Set, ast.Dict),
+    *(ast.BinOp, ast.UnaryOp, ast.Call, ast.keyword, ast.operator, ast.unaryop, ast.expr_context),
+)
+_INERT_CALLS: Final = ("frozenset", "typing.cast", "typing.TypeVar")
+
+
+class Unsupported(Exception):
+    """Code does something that is not modelled.
+
+    `foreign` code uses syntax or names outside the subset, and is therefore never run.
+    """
+
+    def __init__(self, reason: str, node: ast.AST | None = None, foreign: bool = False) -> None:
+        super().__init__(reason)
+        self.reason, self.foreign = reason, foreign
+        self.line: int | None = getattr(node, "lineno", None)
+
+
+def outside(node: ast.AST, what: str = "") -> Unsupported:
+    """Return the exception for syntax or a name outside the subset."""
+    text = what or f"`{ast.unparse(node).splitlines()[0][:60]}`"
+    return Unsupported(f"{text} is outside the subset of Python", node, foreign=True)
+
+
+@dataclass(eq=False, slots=True)
+class Class:
+    """A frozen dataclass, a `NamedTuple`, an enum, or a plain class with slots.
+
+    `fields` have their defaults. An enum's `members` are positions in its distinct `values`.
+    `type` is the `types.Type` of the instances, once the schema has matched the class to the spec.
+    """
+
+    name: str
+    kind: Literal["record", "tuple", "enum", "object"]
+    fields: dict[str, ast.expr | None] = field(default_factory=dict)
+    methods: dict[str, ast.FunctionDef] = field(default_factory=dict)
+    getters: dict[str, ast.FunctionDef] = field(default_factory=dict)
+    setters: dict[str, ast.FunctionDef] = field(default_factory=dict)
+    attributes: dict[str, ast.expr] = field(default_factory=dict)
+    members: dict[str, int] = field(default_factory=dict)
+    values: list[str] = field(default_factory=list)
+    slots: tuple[str, ...] = ()
+    type: Any = None
+
+    def __repr__(self) -> str:
+        return self.name
+
+
+class Source:
+    """The declarations of a module. Raises `Unsupported`."""
+
+    def __init__(self, tree: ast.Module) -> None:
+        self.tree = tree
+        self.imports: dict[str, str] = {}
+        self.classes: dict[str, Class] = {}
+        self.functions: dict[str, ast.FunctionDef] = {}
+        self.constants: dict[str, ast.expr] = {}
+        self.library: dict[str, ast.stmt] = {}
+        self.calls: list[ast.Call] = []  # of the module's own code, during its import
+        self.names: set[str] = set()
+        for statement in without_docstring(tree.body):
+            self._declare(statement)
+        if self.imports.get("annotations") != "__future__.annotations":
+            raise outside(tree, "a module that evaluates its annotations")
+        for name, routine in self.library.items():
+            for node in ast.walk(routine):
+                if isinstance(node, ast.Name) and node.id in self.names & vars(builtins).keys():
+                    raise outside(routine, f"redefining `{node.id}`, which `{name}` uses,")
+
+    def table(self, name: str, holder: Class | None = None) -> ast.expr:
+        """Return a constant of the module or of a class, under its name or with an underscore."""
+        constants = self.constants if holder is None else holder.attributes
+        found = constants.get(f"{name}_", constants.get(name))
+        if found is None:
+            raise Unsupported(f"the table `{name}` is missing; build the module again")
+        return found
+
+    def entries(self, name: str, holder: Class | None = None) -> dict[Any, ast.expr]:
+        """Return the entries of a table whose keys are literals."""
+        table = self.table(name, holder)
+        if not isinstance(table, ast.Dict) or None in table.keys:
+            raise outside(table)
+        return dict(zip(map(plain, table.keys), table.values, strict=True))
+
+    def class_of(self, node: ast.expr | str) -> Class:
+        """Return the class with a name."""
+        name = node if isinstance(node, str) else ast.unparse(node)
+        if name not in self.classes:
+            raise Unsupported(f"the class `{name}` is missing")
+        return self.classes[name]
+
+    def qualified(self, node: ast.expr) -> str:
+        """Return what a name or attribute refers to, as in `enum.Enum`."""
+        head, dot, rest = ast.unparse(node).partition(".")
+        if head in self.imports:
+            return f"{self.imports[head]}{dot}{rest}"
+        return "" if head in self.names else f"{head}{dot}{rest}"
+
+    def _bind(self, name: str, node: ast.AST) -> str:
+        if name in self.names or name.startswith("__"):
+            raise outside(node, f"this definition of `{name}`")
+        self.names.add(name)
+        return name
+
+    def _declare(self, node: ast.stmt) -> None:
+        match node:
+            case ast.Import(names=names) if all(one.name in IMPORTS for one in names):
+                for one in names:
+                    self.imports[self._bind(one.asname or one.name, node)] = one.name
+            case ast.ImportFrom(module=module, names=names, level=0) if module in IMPORTS:
+                for one in names:
+                    if one.name == "*":
+                        raise outside(node)
+                    self.imports[self._bind(one.asname or one.name, node)] = f"{module}.{one.name}"
+            case ast.FunctionDef(name=name) | ast.ClassDef(name=name) if name in LIBRARY:
+                if fingerprint(node) not in LIBRARY[name]:
+                    raise outside(node, f"this version of the library routine `{name}`")
+                self.library[self._bind(name, node)] = node
+            case ast.FunctionDef(name=name):
+                decorators = [self.qualified(decorator) for decorator in node.decorator_list]
+                if decorators not in ([], ["typing.no_type_check"]):
+                    raise outside(node.decorator_list[0])
+                self.functions[self._bind(name, node)] = self._function(node)
+            case ast.ClassDef(name=name):
+                class_ = self._class(node)
+                self.classes[self._bind(name, node)] = class_
+            case (
+                ast.Assign(targets=[ast.Name(id=name)], value=value)
+                | ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as value)
+            ):
+                self._inert(value)
+                self.constants[self._bind(name, node)] = value
+            case _:
+                raise outside(node)
+
+    def _inert(self, value: ast.expr) -> ast.expr:
+        """Check an expression that the import evaluates."""
+        for node in ast.walk(value):
+            if not isinstance(node, _INERT):
+                raise outside(node)
+            if isinstance(node, ast.Name) and not (
+                node.id in self.names or node.id in vars(builtins)
+            ):
+                raise outside(node, f"the undefined name `{node.id}`")
+            if isinstance(node, ast.Call) and self.qualified(node.func) not in _INERT_CALLS:
+                self.calls.append(node)
+        return value
+
+    def _function(self, node: ast.FunctionDef) -> ast.FunctionDef:
+        for default in (*node.args.defaults, *filter(None, node.args.kw_defaults)):
+            self._inert(default)
+        return node
+
+    def _class(self, node: ast.ClassDef) -> Class:
+        class_ = Class(node.name, self._kind(node))
+        seen: set[str] = set()
+        for part in without_docstring(node.body):
+            name = self._member(class_, part)
+            special = name.startswith("__") and name not in _SPECIAL[class_.kind]
+            if name in seen or special:
+                raise outside(part, f"this definition of `{node.name}.{name}`")
+            seen.add(name)
+        if class_.kind == "object":
+            class_.slots = plain(self.table("__slots__", class_))
+            if not isinstance(class_.slots, tuple) or seen.intersection(class_.slots):
+                raise outside(node, f"`{node.name}.__slots__`")
+        return class_
+
+    def _kind(self, node: ast.ClassDef) -> Literal["record", "tuple", "enum", "object"]:
+        match node.decorator_list, [self.qualified(base) for base in node.bases], node.keywords:
+            case [], [], []:
+                return "object"
+            case [], ["typing.NamedTuple"], []:
+                return "tuple"
+            case [], ["enum.Enum"], []:
+                return "enum"
+            case [ast.Call(func=function, args=[], keywords=keywords)], [], []:
+                options = {keyword.arg: plain(keyword.value) for keyword in keywords}
+                options.pop("slots", None)
+                named = self.qualified(function) == "dataclasses.dataclass"
+                if named and options == {"frozen": True}:
+                    return "record"
+        raise outside(node, f"the kind of class that `{node.name}` is")
+
+    def _member(self, class_: Class, node: ast.stmt) -> str:
+        """Add a statement of a class's body; return what it defines."""
+        has_fields = class_.kind in ("record", "tuple")
+        match node:
+            case ast.FunctionDef(name=name, decorator_list=[]) if class_.kind != "enum":
+                class_.methods[name] = self._function(node)
+            case ast.FunctionDef(name=name, decorator_list=[one]) if class_.kind == "object":
+                if self.qualified(one) == "property" and "property" not in class_.methods:
+                    class_.getters[name] = self._function(node)
+                elif ast.unparse(one) == f"{name}.setter" and name in class_.getters:
+                    class_.setters[name] = self._function(node)
+                    return f"{name}.setter"
+                else:
+                    raise outside(one)
+            case ast.AnnAssign(target=ast.Name(id=name), value=value) if has_fields:
+                if any(word in ast.unparse(node.annotation) for word in ("ClassVar", "InitVar")):
+                    raise outside(node)
+                class_.fields[name] = value and self._inert(value)
+            case ast.AnnAssign(target=ast.Name(id=name), value=None):
+                return f"{name}: type"
+            case ast.Assign(targets=[ast.Name(id=name)], value=ast.Constant(value=str(text))) if (
+                class_.kind == "enum" and not name.startswith("_")
+            ):
+                class_.values += [] if text in class_.values else [text]
+                class_.members[name] = class_.values.index(text)
+            case (
+                ast.Assign(targets=[ast.Name(id=name)], value=value)
+                | ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as value)
+            ) if class_.kind == "object":
+                class_.attributes[name] = self._inert(value)
+            case _:
+                raise outside(node)
+        return name
+
+
+_SPECIAL: Final = {
+    "record": ("__post_init__",),
+    "object": ("__init__", "__slots__"),
+    "tuple": (),
+    "enum": (),
+}
+
+
+def plain(node: ast.expr | None) -> Any:
+    """Return the value of a literal."""
+    assert node is not None
+    try:
+        return ast.literal_eval(node)
+    except (ValueError, TypeError):
+        raise outside(node) from None
+
+
+def without_docstring(body: list[ast.stmt]) -> list[ast.stmt]:
+    """Return the statements that do something."""
+    return [
+        statement
+        for statement in body
+        if not isinstance(statement, ast.Pass)
+        and not (isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant))
+    ]
+
+
+def fingerprint(node: ast.AST) -> str:
+    """Return a hash of code without its layout, comments, docstrings and annotations."""
+    return hashlib.sha256(" ".join(_tokens(node)).encode()).hexdigest()[:16]
+
+
+def _tokens(node: object) -> Iterator[str]:
+    if isinstance(node, ast.Constant):
+        yield repr(node.value)
+    elif isinstance(node, ast.AST):
+        yield f"({type(node).__name__}"
+        for name, value in sorted(ast.iter_fields(node)):
+            if name not in ("annotation", "returns") and value not in (None, []):
+                yield name
+                yield from _tokens(value)
+        yield ")"
+    elif isinstance(node, list):
+        for part in without_docstring(node):
+            yield from _tokens(part)
+    else:
+        yield repr(node)
