@@ -104,8 +104,21 @@ def test_a_program_that_fails_in_a_step_is_a_violation(command, code, complaint,
     ],
 )
 def test_a_program_that_never_starts_is_invalid_input(command, on, code, complaint, capsys):
-    assert main([*command(on, code), "--play-timeout", "2"]) == 2
+    timeout = "2" if "answer" in complaint else "60"
+    assert main([*command(on, code), "--play-timeout", timeout]) == 2
     assert complaint in capsys.readouterr().err
+
+
+def test_a_program_that_hangs_in_a_step_is_a_violation(command, capsys):
+    assert main([*command("Prepare", "time.sleep(600)"), "--play-timeout", "3"]) == 1
+    assert "did not answer `sync` with `sync_ok` within 3 s" in capsys.readouterr().out
+
+
+def test_output_after_the_end_of_a_step_is_reported(command, capsys):
+    ok = {"dest": "harness", "body": {"type": "sync_ok", "in_reply_to": 2}}
+    lines = f"{json.dumps(ok)}\r\nlate\n".encode()
+    assert main(command("sync", f"os.write(1, {lines!r})")) == 1
+    assert "printed 'late' after `sync_ok`" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
