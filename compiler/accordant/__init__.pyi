@@ -2,6 +2,7 @@ from accordant_common.errors import AccordantError
 from accordant_runtime.load import LoadError
 
 from accordant.api.build import BuildResult, build
+from accordant.api.check_log import LogResult, check_log
 from accordant.api.check_trace import TraceResult, check_trace
 from accordant.api.explore import ExploreResult, Instance, explore
 from accordant.api.infer import InferResult, infer
@@ -27,6 +28,7 @@ __all__ = [
     "Instance",
     "InternalError",
     "LoadError",
+    "LogResult",
     "OutOfTime",
     "Progress",
     "Result",
@@ -36,6 +38,7 @@ __all__ = [
     "UsageError",
     "VerifyResult",
     "build",
+    "check_log",
     "check_trace",
     "compile_file",
     "explore",

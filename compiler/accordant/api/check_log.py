@@ -1,0 +1,227 @@
+"""`accordant.check_log`: trace validation of another program's log against the model."""
+
+from __future__ import annotations
+
+import os
+import runpy
+import sys
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from accordant_runtime.checking import CheckingError
+from accordant_runtime.checking.logs import check
+from accordant_runtime.checking.logs.files import (
+    LogError,
+    Mapper,
+    Reader,
+    Source,
+    is_native,
+    log_files,
+)
+from accordant_runtime.checking.logs.nodes import Members
+from accordant_runtime.codec import CodecError
+from accordant_runtime.constants import require_assumptions
+from accordant_runtime.contract import Module, NodeId, Role, shared_fields
+from accordant_runtime.host.config import (
+    ConfigError,
+    constants_by_node,
+    decode_constants,
+    read_constants,
+)
+from accordant_runtime.roster import ClusterError
+from accordant_runtime.shared import build_cluster, decode_shared
+
+from accordant import library
+from accordant.api import calls
+from accordant.api.calls import Callback, PathLike
+from accordant.api.check_trace import TraceResult
+from accordant.api.modules import module_of
+from accordant.api.result import Views, joined
+from accordant.errors import UsageError
+from accordant.frontend import compile_file
+from accordant.report.ci.logs import log_outcomes
+from accordant.report.json.logs import log_data
+from accordant.report.text.logs import log_lines
+
+
+@dataclass(frozen=True, kw_only=True, repr=False, eq=False)
+class LogResult(TraceResult):
+    """The result of `check_log`. `steps` lines are explained.
+
+    `line` is the file and number of one that is not, and `allowed` is what could have stood there.
+    """
+
+    line: tuple[str, int] | None
+    allowed: tuple[str, ...]
+
+
+def is_recording(path: Path) -> bool:
+    """Whether a path is meant as traces of Accordant's own nodes, rather than as a log."""
+    if not path.is_dir():
+        return is_native(path)
+    logs = log_files(path)
+    return not logs or any(path.rglob("*.trace")) or any(map(is_native, logs))
+
+
+def check_log(
+    logs: PathLike | Iterable[PathLike] | Iterable[Mapping[str, Any]],
+    *,
+    spec: PathLike,
+    map: Mapper | str | None = None,
+    nodes: Mapping[str, int | Sequence[str]] | str | None = None,
+    constants: PathLike | None = None,
+    logged: Iterable[str] | str = (),
+    search: int = check.ATTEMPTS,
+    timeout: float | None = None,
+    progress: Callback | None = None,
+) -> LogResult:
+    """Check that some execution of the spec explains a program's log.
+
+    `logs` are files or directories, or the events themselves. `map` turns a line into events: a
+    function, or `FILE.py:FUNCTION`. `nodes` has the names or the number of each role's nodes, and
+    the parameters. `logged` names events that the program logs even if this log has none. `search`
+    is how many steps are tried for one line.
+    """
+    calls.check_limits(timeout=timeout)
+    calls.check_integers(1, search=search)
+    if not isinstance(logs, Iterable | os.PathLike) or isinstance(logs, Mapping | bytes):
+        raise UsageError(f"logs: {logs!r:.60} is neither a path nor a list of paths or events")
+    given: list[Any] = [logs] if isinstance(logs, str | os.PathLike) else list(logs)
+    table = None if constants is None else calls.path_of("constants", constants)
+    with calls.calling(progress) as call:
+        one = compile_file(calls.path_of("spec", spec, library.spec))
+        call.begin(one.model.name)
+        began, module, reader = time.monotonic(), module_of(one.protocol), Reader(_mapper(map))
+
+        def goes_on(done: int, total: int) -> bool:
+            call.advance(done, total, "lines")
+            return timeout is None or time.monotonic() - began < timeout
+
+        options = check.LogOptions(
+            partial(_cluster, module, table),
+            _nodes(nodes),
+            [part.strip() for text in _texts("logged", logged) for part in text.split(",")],
+            {role.type.name for role in one.protocol.roles if role.never_crashes},
+            search,
+            goes_on,
+        )
+        try:
+            verdict = check.check_log(one.model, module, reader, _records(reader, given), options)
+        except (LogError, CheckingError) as error:
+            raise UsageError(str(error)) from None
+        text = joined(log_lines(one.model, verdict, time.monotonic() - began))
+        data, line = log_data(one.model, verdict), verdict.line
+        name = "<events>" if isinstance(given[0], Mapping) else str(given[0])
+        outcomes = partial(log_outcomes, name, one.model.name, verdict, text)
+        return call.report(
+            LogResult(
+                protocol=module.PROTOCOL,
+                file=Path(one.source.path),
+                status=verdict.status,
+                steps=verdict.explained,
+                detail=data.get("detail", ""),
+                line=None if line is None else (line.source.file, line.source.line),
+                allowed=() if line is None else line.explanation.allowed,
+                warnings=joined(verdict.warnings),
+                _views=Views(lambda: text, lambda: data, outcomes),
+            )
+        )
+
+
+def _records(reader: Reader, given: Sequence[Any]) -> Iterator[tuple[Source, Mapping[str, Any]]]:
+    if all(isinstance(item, Mapping) for item in given):
+        yield from reader.given("<events>", given)
+        return
+    files: dict[Path, Path] = {}
+    for path in (calls.path_of("logs", item) for item in given):
+        found = log_files(path) if path.is_dir() else [path]
+        if not found:
+            raise UsageError(f"{path}: no logs here: files named `*.jsonl`, `*.ndjson` or `*.log`")
+        for file in found:
+            if is_native(file):
+                raise UsageError(
+                    f"{file} is a trace of an Accordant node; "
+                    "give its directory alone, without the options for logs"
+                )
+            files.setdefault(file.resolve(), file)
+    for file in files.values():
+        yield from reader.file(file)
+
+
+def _texts(option: str, value: object) -> list[str]:
+    items = [value] if isinstance(value, str) or not isinstance(value, Iterable) else list(value)
+    if not all(type(item) in (str, int) for item in items):
+        raise UsageError(f"{option}: {value!r:.60} is not a list of names")
+    return [str(item) for item in items]
+
+
+def _nodes(given: Mapping[str, Any] | str | None) -> dict[str, int | Sequence[str]]:
+    """Return the nodes in a mapping, or in a text like `Acceptor=a,b,c,Learner=2,f=1`."""
+    if isinstance(given, Mapping):
+        return {k: v if type(v) is int else _texts("nodes", v) for k, v in given.items()}
+    lists: dict[str, list[str]] = {}
+    names = None
+    for part in str(given).split(",") if given else ():
+        name, equals, value = (text.strip() for text in part.rpartition("="))
+        names = lists.setdefault(name, []) if equals else names
+        if names is None or not value:
+            raise UsageError(f"--nodes: expected ROLE=NAME,NAME,… or NAME=NUMBER, not `{given}`")
+        names.append(value)
+    return {
+        name: int(v[0]) if len(v) == 1 and v[0].isdecimal() and len(v[0]) < 19 else v
+        for name, v in lists.items()
+    }
+
+
+def _mapper(given: Mapper | str | None) -> Mapper | None:
+    if given is None or callable(given):
+        return given
+    file, _, name = str(given).rpartition(":")
+    if not file or not name.isidentifier():
+        raise UsageError(f"--map: expected FILE.py:FUNCTION, not `{given}`")
+    folder = str(Path(file).resolve().parent)
+    sys.path.insert(0, folder)  # as for a script, so that it can import its neighbours
+    try:
+        names = runpy.run_path(file, run_name="accordant_map")
+    except (Exception, SystemExit) as error:
+        raise UsageError(f"--map: cannot load {file}: {type(error).__name__}: {error}") from None
+    finally:
+        sys.path.remove(folder)
+    function: Mapper | None = names.get(name)
+    if not callable(function):
+        own = [k for k, v in names.items() if getattr(v, "__module__", "") == "accordant_map"]
+        raise UsageError(
+            f"--map: {file} has no function `{name}`; it has: {', '.join(own) or 'none'}"
+        )
+    return function
+
+
+def _cluster(
+    module: Module, constants: Path | None, members: Members
+) -> tuple[Any, dict[NodeId, Role]]:
+    """Return the module's cluster and its nodes in their initial states."""
+    fields: dict[str, Any] = {
+        field: tuple(members.of(name)) if name in module.ROLES else members.parameters[name]
+        for name, field in module.CLUSTER_FIELDS.items()
+    }
+    try:
+        read = {} if constants is None else read_constants(constants)
+        shared = decode_shared(module, read.pop("constants", {}) if shared_fields(module) else {})
+        given = constants_by_node(module, members.roles, read)
+        own = {
+            n: decode_constants(module, members.roles, n, given.get(n, {})) for n in members.roles
+        }
+    except (CodecError, ConfigError) as error:
+        advice = "; give the constants with --constants FILE" if constants is None else ""
+        raise UsageError(f"{error}{advice}") from None
+    try:
+        cluster = build_cluster(module, fields, shared)
+        require_assumptions(module, cluster, own)
+    except (ClusterError, TypeError, ValueError) as error:
+        raise UsageError(f"{error}; nodes that the log does not name need --nodes") from None
+    roles = members.roles.items()
+    return cluster, {n: module.ROLES[role](n, cluster, (), **own[n]) for n, role in roles}

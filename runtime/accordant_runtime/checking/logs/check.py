@@ -1,0 +1,281 @@
+"""From the records of a log to a verdict."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import islice
+from typing import Any, Final, Literal
+
+from accordant.model.system import Model
+
+from accordant_runtime.checking.logs.events import MISSING, Line, Vocabulary
+from accordant_runtime.checking.logs.explain import Explanation, describe, explain, never_sent
+from accordant_runtime.checking.logs.files import LogError, Reader, Source
+from accordant_runtime.checking.logs.nodes import Decoder, Logged, Members, by_node, find_members
+from accordant_runtime.checking.logs.search import Search, hidden_steps
+from accordant_runtime.checking.logs.system import System
+from accordant_runtime.contract import Module, NodeId, Role
+
+ATTEMPTS: Final = 100_000
+"""The default number of steps that are tried for one line."""
+
+_PER_LINE: Final = 20
+"""Further attempts for each line before it: a rejection must rule out their other explanations."""
+
+_STALLED: Final = 2_000
+"""After so many attempts for one line, its node is checked alone."""
+
+_BATCH: Final = 500
+
+
+@dataclass(frozen=True)
+class LogOptions:
+    """How to check a log. `build` returns the module's `Cluster` and a fresh node for each member.
+
+    `goes_on` gets the number of explained lines and of all lines, and returns False to stop.
+    """
+
+    build: Callable[[Members], tuple[Any, Mapping[NodeId, Role]]]
+    nodes: Mapping[str, int | Sequence[str]] = field(default_factory=dict)
+    logged: Sequence[str] = ()
+    never_crashes: Collection[str] = ()
+    attempts: int = ATTEMPTS
+    goes_on: Callable[[int, int], bool] = lambda *_: True
+
+
+@dataclass(frozen=True)
+class Unexplained:
+    """A line that was not explained. `first`: all lines before it were."""
+
+    source: Source
+    node: NodeId
+    event: str
+    explanation: Explanation
+    first: bool = True
+
+
+@dataclass(frozen=True)
+class LogVerdict:
+    """The result. `deviates` only if no execution explains the line; `bounds` say why `unknown`.
+
+    `hidden` has the events that each role does not log, and `inferred` counts the steps without a
+    line in the execution that was found. `absent` lists the fields that no line has.
+    """
+
+    status: Literal["conforms", "deviates", "unknown"]
+    events: int
+    explained: int
+    skipped: int
+    attempts: int
+    nodes: Mapping[str, Sequence[NodeId]]
+    hidden: Mapping[str, Sequence[str]]
+    absent: Sequence[str]
+    inferred: Mapping[str, int]
+    warnings: Sequence[str]
+    line: Unexplained | None = None
+    bounds: Sequence[str] = ()
+
+
+def check_log(
+    model: Model,
+    module: Module,
+    reader: Reader,
+    records: Iterable[tuple[Source, Mapping[str, Any]]],
+    options: LogOptions,
+) -> LogVerdict:
+    """Search for an execution of the model that explains the records. Raises `LogError`."""
+    vocabulary, decoder = Vocabulary(model, module), Decoder(module)
+    lines, values = _read(vocabulary, decoder, reader, records)
+    members = find_members(module, lines, decoder.nodes, options.nodes)
+    own = by_node(vocabulary, members, lines)
+    if decoder.bare:
+        owners = {module.ORDEREDS[s.name].__class__.__name__: o for s, o in model.owners.items()}
+        decoder.find_owners(lines, lambda name, n: members.roles[n] == owners[name].result.name)
+        values = [decoder.fields(line) for line in lines]
+    for line, fields in zip(lines, values, strict=True):
+        line.fields = fields
+    writers: dict[str, set[NodeId]] = defaultdict(set)
+    for line in lines:
+        writers[line.source.file].add(line.node)
+    # A cut file with several nodes ends at the same moment for all of them.
+    cut = {n for n, x in own.items() if x and x[-1].source.file in reader.cut}
+    cut = {node for node in cut if len(writers[own[node][-1].source.file]) == 1}
+    logged = Logged(vocabulary, members, own, options.logged)
+    cluster, code = options.build(members)
+    system = System(
+        model,
+        module,
+        vocabulary,
+        members,
+        cluster,
+        code,
+        own,
+        decoder.ordered,
+        logged,
+        cut,
+        options.never_crashes,
+    )
+    search = Search(system)
+    found, bounds = _decide(system, search, options)
+    if found is not None and found.source.unfinished and not bounds:
+        bounds = ["this last line may be cut; end it with a line break if it is complete"]
+    sources = {line.source[:2] for line in lines}
+    reached = {line.source[:2] for line in system.order[: search.level]}
+    return LogVerdict(
+        "conforms" if found is None else "unknown" if bounds else "deviates",
+        len(sources),
+        len(reached - {found and found.source[:2]}),
+        reader.total - len(sources),
+        search.work,
+        system.nodes,
+        _hidden(system),
+        _absent(lines),
+        dict(sorted(hidden_steps(search.furthest[0]).items())),
+        _warnings(vocabulary, reader),
+        found,
+        bounds,
+    )
+
+
+def _read(
+    vocabulary: Vocabulary,
+    decoder: Decoder,
+    reader: Reader,
+    records: Iterable[tuple[Source, Mapping[str, Any]]],
+) -> tuple[list[Line], list[tuple[Any, ...]]]:
+    lines: list[Line] = []
+    values = []
+    for source, record in records:
+        try:
+            if (line := vocabulary.line(source, record)) is not None:
+                values.append(decoder.fields(line))
+                line.position = len(lines)
+                lines.append(line)
+        except LogError:
+            if not source.unfinished:
+                raise
+            reader.cut[source.file] = source
+    if not any(line.event.name for line in lines):
+        unknown = list(islice(vocabulary.unknown, 8))
+        found = (
+            f"  the log has: {', '.join(f'{name:.40}' for name in unknown)}"
+            if unknown
+            else '  a line should look like {"node": "n1", "event": "NAME", …}'
+        )
+        raise LogError(
+            "\n".join(
+                [
+                    f"none of the log's {reader.total:,} lines is a message, request, output or "
+                    "timeout of the spec",
+                    *(f"  {warning}" for warning in _warnings(vocabulary, reader)),
+                    found,
+                    f"  the spec has: {vocabulary.listing()}",
+                    "  to translate another format, use --map FILE.py:FUNCTION",
+                ]
+            )
+        )
+    return lines, values
+
+
+def _decide(
+    system: System, search: Search, options: LogOptions
+) -> tuple[Unexplained | None, list[str]]:
+    """Return a line that is not explained, if any, and what limited the search for it."""
+    total, bounds = len(system.order), []
+    refuted: dict[NodeId, tuple[Line, Explanation] | None] = {}
+
+    def refute(node: NodeId) -> tuple[Line, Explanation] | None:
+        if node not in refuted:
+            search.goto(search.root)
+            refuted[node] = _alone(
+                system, node, options, lambda: options.goes_on(search.level, total)
+            )
+        return refuted[node]
+
+    while (line := search.line) is not None:
+        if search.exhausted:
+            bounds = list(search.moves.bounds)
+            break
+        if search.stalled >= _STALLED and (alone := refute(line.node)) and alone[0] is line:
+            break
+        if search.stalled >= options.attempts + _PER_LINE * search.level:
+            bounds = [f"the search gave up after {search.stalled:,} steps; raise --search"]
+            break
+        if not options.goes_on(search.level, total):
+            bounds = ["out of time"]
+            break
+        search.run(min(_BATCH, options.attempts))
+    found = None if line is None else _unexplained(system, line, explain(search))
+    if line is not None and bounds:
+        for node in (line.node, *system.lines):
+            if (alone := refute(node)) is not None:
+                same = alone[0] is line
+                return found if same else replace(_unexplained(system, *alone), first=False), []
+    if system.blocked is not None and (found is None or bounds):
+        receive, later = system.blocked
+        blocked = _unexplained(system, receive, never_sent(system, receive, later))
+        return replace(blocked, first=found is None), []
+    return found, bounds
+
+
+def _alone(
+    system: System, node: NodeId, options: LogOptions, goes_on: Callable[[], bool]
+) -> tuple[Line, Explanation] | None:
+    """Return a line of a node that no execution explains, whatever the other nodes send it.
+
+    That spares the search the combinations of all nodes' hidden states.
+    """
+    search = Search(system, node)
+    try:
+        while (line := search.line) is not None and not search.moves.bounds and goes_on():
+            if search.exhausted:
+                return line, explain(search)
+            if search.stalled >= options.attempts // 5 + _PER_LINE * search.level:
+                break
+            search.run(_BATCH)
+        return None
+    finally:
+        search.goto(search.root)
+
+
+def _unexplained(system: System, line: Line, explanation: Explanation) -> Unexplained:
+    event = describe(system, line.event, line.fields, [line.peer])
+    return Unexplained(line.source, line.node, event, explanation)
+
+
+def _hidden(system: System) -> dict[str, list[str]]:
+    found = {}
+    for role, nodes in system.nodes.items():
+        logging = [node for node in nodes if system.lines[node]]
+        found[role] = [
+            str(event)
+            for event in system.vocabulary.events
+            if (role in event.roles if event.name else event in system.handlers[role])
+            and event.kind != "start"
+            and not (logging and system.logged(logging[0], event))
+        ]
+    return found
+
+
+def _absent(lines: Iterable[Line]) -> list[str]:
+    shown: dict[str, bool] = {}
+    for line in lines:
+        for layout, value in zip(line.event.layouts, line.fields, strict=True):
+            name = f"{line.event.name}.{layout.name}"
+            shown[name] = shown.get(name, False) or value is not MISSING
+    return [name for name, present in shown.items() if not present]
+
+
+def _warnings(vocabulary: Vocabulary, reader: Reader) -> list[str]:
+    found = list(vocabulary.advice.values())
+    for name, source in islice(vocabulary.unknown.items(), 1000):
+        if (near := vocabulary.suggestion(name)) is not None:
+            found.append(
+                f"{source}: the spec has no event `{name}`, so such lines are skipped; "
+                f"did you mean `{near}`?"
+            )
+    found = found[:20]
+    found += [f"{source}: skipped, since it is not valid JSON" for source in reader.damaged[:5]]
+    return found + [f"{source}: skipped, since it seems cut off" for source in reader.cut.values()]
