@@ -79,3 +79,20 @@ def record(spec, count, seed=0, faults=DEFAULT_FAULTS, **options):
 def only(events, *kinds):
     """Return the events of some kinds, such as `send`."""
     return [event for event in events if event["event"].split()[0] in kinds]
+
+
+def thinned(events, random):
+    """Return a prefix of a log without some kinds of events, fields, peers and nodes."""
+    choices, rate = {}, random.choice([0.05, 0.15, 0.4])
+
+    def keeps(*key):
+        return choices.setdefault(key, random.random() > rate)
+
+    found = []
+    for event in events[: random.randint(len(events) // 2, len(events))]:
+        name, itself = event["event"], event["node"] in (event.get("from"), event.get("to"))
+        if keeps(name) and keeps(event["node"]) and (not itself or keeps("itself")):
+            fields = {k: v for k, v in event.get("fields", {}).items() if keeps(name, k)}
+            ends = {k: event[k] for k in ("from", "to") if k in event and keeps(name, "peer")}
+            found.append({"node": event["node"], "event": name, "fields": fields, **ends})
+    return found

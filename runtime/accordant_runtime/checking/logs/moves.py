@@ -401,17 +401,21 @@ class Moves:
         if guided and not self.silent(state, move.node):
             shown = {id(e): self._line_of(state, move, handler, e) for e in handler.certain}
             if False in shown.values() and move.line is None:
-                return
-            for one in list(inputs):
-                copies = handler.copies.get(one.variables[0], ()) if len(one.variables) == 1 else ()
-                for effect, index, column in copies:
-                    line = shown[id(effect)]
-                    if isinstance(line, Line) and line.fields[index] is not MISSING:
-                        known = known | {one.variables[0]: line.fields[index][column]}
-                        inputs.remove(one)
-                        break
+                line = self.next_line(state, move.node)
+                if line is None or (line.event.kind, line.event.name) not in handler.emits:
+                    return
+            for one in [one for one in inputs if len(one.variables) == 1]:
+                logged = [
+                    (copy.position, copy.fields[index][column])
+                    for effect, index, column in handler.copies.get(one.variables[0], ())
+                    if isinstance(copy := shown[id(effect)], Line)
+                    and copy.fields[index] is not MISSING
+                ]
+                if logged:
+                    known = known | {one.variables[0]: min(logged, key=itemgetter(0))[1]}
+                    inputs.remove(one)
             if inputs and False in shown.values():
-                # The step fails at the next line whatever its inputs are. Some suffice to say so.
+                # The step lacks a line whatever its inputs are; a few suffice to find where.
                 guided = False
         inputs = [
             i
