@@ -21,7 +21,7 @@ from accordant_runtime.contract import Module, NodeId, Role
 ATTEMPTS: Final = 100_000
 """The default number of steps that are tried for one line."""
 
-_PER_LINE: Final = 20
+_PER_LINE: Final = 30
 """Further attempts for each line before it: a rejection must rule out their other explanations."""
 
 _STALLED: Final = 2_000
@@ -201,7 +201,7 @@ def _decide(
         if search.stalled >= _STALLED and (alone := refute(line.node)) and alone[0] is line:
             break
         if search.stalled >= options.attempts + _PER_LINE * search.level:
-            bounds = [f"the search gave up after {search.stalled:,} steps; raise --search"]
+            bounds = [f"the search reached its limit of {options.attempts:,} steps; raise --search"]
             break
         if not options.goes_on(search.level, total):
             bounds = ["out of time"]

@@ -48,17 +48,22 @@ class Network:
         self._queues: dict[tuple[NodeId, NodeId], list[Packet]] = defaultdict(list)
         self._heads = Counter[tuple[NodeId, NodeId]]()
         self._index: dict[Hashable, list[Packet]] = defaultdict(list)
+        self._homes: dict[Packet, list[list[Packet]]] = {}
 
-    def _keys(self, packet: Packet) -> set[Hashable]:
-        inbox = packet.receiver, packet.name
-        return {inbox, *((inbox, atom) for atom in atoms(packet.fields))}
+    def _lists(self, packet: Packet) -> list[list[Packet]]:
+        """Return the lists of the index that a message belongs in."""
+        if (found := self._homes.get(packet)) is None:
+            inbox = packet.receiver, packet.name
+            keys = {inbox, *((inbox, atom) for atom in atoms(packet.fields))}
+            found = self._homes[packet] = [self._index[key] for key in keys]
+        return found
 
     def send(self, packet: Packet) -> tuple[Hashable, ...]:
         """Add a copy."""
         self._sent[packet] = count = self._sent[packet] + 1
         if count == 1:
-            for key in self._keys(packet):
-                self._index[key].append(packet)
+            for packets in self._lists(packet):
+                packets.append(packet)
         order = self._order.get(packet.name)
         if order == "fifo":
             queue = self._queues[packet.sender, packet.receiver]
@@ -73,8 +78,8 @@ class Network:
         self._sent[packet] -= 1
         if not self._sent[packet]:
             del self._sent[packet]
-            for key in self._keys(packet):
-                self._index[key].pop()
+            for packets in self._lists(packet):
+                packets.pop()
         if self._order.get(packet.name) == "fifo":
             self._queues[packet.sender, packet.receiver].pop()
 

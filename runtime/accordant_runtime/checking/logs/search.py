@@ -17,7 +17,7 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import count
-from math import log2
+from math import ceil, log2
 from random import Random
 from typing import Any
 
@@ -37,6 +37,9 @@ _KEPT = 12
 """How many of the furthest states are kept, to explain a failure."""
 
 
+_NEAR = 32
+"""Episodes within so many lines of the furthest one are likely to be resumed."""
+
 _OTHER_NODE = 2
 """The extra cost of revising a choice that was made for another node's line."""
 
@@ -49,7 +52,7 @@ class _Episode:
     """
 
     level: int
-    queue: list[tuple[float, int, float, State, Stream, Move | None]]
+    queue: list[tuple[float, int, float, State, Stream | None, Move | None]]
     offset: float = 0
 
 
@@ -71,7 +74,7 @@ class Search:
         self._random = Random(0)
         self._serial = count()
         self._episodes: dict[int, list[_Episode]] = defaultdict(list)  # by level
-        self._active: list[tuple[float, int, _Episode]] = []
+        self._active: list[tuple[float, int, int, _Episode]] = []
         self._waiting = -1  # the episodes up to this level are not active
         self._paid: dict[int, float] = {}  # what the first explanation of each line cost
         self._begin(self.root, 0)
@@ -106,10 +109,12 @@ class Search:
                     self._activate(episode)
                 self._waiting -= 1
                 continue
-            episode = heapq.heappop(self._active)[2]
+            episode = heapq.heappop(self._active)[-1]
             reached = self._advance(episode)
             if self.level > top:
                 self._active, self._waiting = [], self.level - 1
+                for level in range(top, self.level):
+                    self._release(level - _NEAR)
                 for state, _ in reached:
                     self._begin(state, 0)
                 continue
@@ -124,12 +129,22 @@ class Search:
     def _activate(self, episode: _Episode) -> None:
         if episode.queue:
             priority = self._priority(episode, episode.queue[0][0])
-            heapq.heappush(self._active, (priority, -next(self._serial), episode))
+            if self.level - episode.level > _NEAR:
+                # Moving between distant states is slow, so those of similar cost go in one sweep.
+                priority = 4 * ceil(priority / 4)
+            heapq.heappush(self._active, (priority, -episode.level, -next(self._serial), episode))
+
+    def _release(self, level: int) -> None:
+        """Free the half-used streams of old episodes. If they are resumed, they start over."""
+        for episode in self._episodes.get(level, ()):
+            episode.queue = sorted(
+                (base, serial, base, state, None, None)
+                for _, serial, base, state, _, _ in episode.queue
+            )
 
     def _begin(self, state: State, offset: float) -> None:
         if state.level < len(self.moves.order):
-            queue = [(0.0, 0, 0.0, state, self.moves.of(state), None)]
-            episode = _Episode(state.level, [*queue], offset)
+            episode = _Episode(state.level, [(0, 0, 0, state, None, None)], offset)
             self._episodes[state.level].append(episode)
             if state.level > self._waiting:
                 self._activate(episode)
@@ -139,7 +154,7 @@ class Search:
         queue, reached = episode.queue, []
         cost, serial, base, state, stream, move = heapq.heappop(queue)
         self.goto(state)
-        limit = cost + 0.25
+        stream, limit = stream or self.moves.of(state), cost + 0.25
         for _ in range(50):
             if move is not None:
                 self.work += 1
@@ -154,7 +169,7 @@ class Search:
                     own = (
                         AHEAD + log2(child.done - child.level) if child.done > state.done else cost
                     )
-                    entry = (own, next(self._serial), own, child, self.moves.of(child), None)
+                    entry = (own, next(self._serial), own, child, None, None)
                     heapq.heappush(queue, entry)
                 if reached:
                     break
@@ -170,6 +185,7 @@ class Search:
         """Put the system into a state."""
         live, network = self.system.state, self.system.network
         here, there, redo = self._at, target, []
+        self.stalled += abs(here.depth - there.depth) // 8  # a long way takes time too
         while here is not there:
             if here.depth >= there.depth:
                 assert here.parent is not None and here.move is not None
