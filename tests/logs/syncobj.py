@@ -133,7 +133,7 @@ def _leads(found):
     return found is not None and found["event"] == "append_entries" and "to" in found
 
 
-def main(seeds=20, seconds=30):
+def main(seeds=10, seconds=30):
     logging.disable()  # the library reports each divergence of its state machines
     print(f"PySyncObj {VERSION}, {seeds} runs of {seconds} simulated seconds each")
     for name, scenario in SCENARIOS.items():

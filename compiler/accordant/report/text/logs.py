@@ -22,7 +22,7 @@ def log_lines(model: Model, verdict: LogVerdict, seconds: float) -> Iterator[str
     line, count = verdict.line, plural(verdict.events, "logged event")
     if line is None:
         yield f"{model.name}: an execution of the spec explains {count} ({seconds:.1f} s)"
-        steps = ", ".join(f"{n:,} × {event}" for event, n in verdict.inferred.items())
+        steps = ", ".join(f"{event} ({n:,})" for event, n in verdict.inferred.items())
         yield from _rows("inferred", [steps] if steps else [])
     else:
         why = line.explanation

@@ -169,7 +169,7 @@ class Moves:
         yield from _merged(streams)
 
     def _forced(self, state: State, node: NodeId) -> Stream | None:
-        """Return the hidden start or recovery of a node that can do nothing else, if it is silent."""
+        """Return the start or recovery of a node that is not up, if no line can show it."""
         system, phase = self.system, self.system.phase(node)
         if phase == "Up":
             return None
@@ -445,12 +445,10 @@ class Moves:
         to = effect.receiver
         if to is not None:
             role = (to if isinstance(to, Sort) else to.sort).name
-            if role == system.members.roles[node] and not (
-                isinstance(to, Sort) and len(system.nodes[role]) > 1
-            ):
-                # It may go to the node itself.
-                if not system.logged(node, event, node):
-                    return True
+            to_others = isinstance(to, Sort) and len(system.nodes[role]) > 1
+            to_itself = role == system.members.roles[node] and not to_others
+            if to_itself and not system.logged(node, event, node):
+                return True
         if not system.logged(node, event):
             return True
         ahead = 0 if move.line is None else 1

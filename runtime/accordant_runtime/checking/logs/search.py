@@ -150,7 +150,7 @@ class Search:
                 self._activate(episode)
 
     def _advance(self, episode: _Episode) -> list[tuple[State, float]]:
-        """Work on an episode's cheapest state until its moves get dearer; return what got further."""
+        """Try the cheapest moves of an episode, and return the states that got further."""
         queue, reached = episode.queue, []
         cost, serial, base, state, stream, move = heapq.heappop(queue)
         self.goto(state)
@@ -188,7 +188,8 @@ class Search:
         self.stalled += abs(here.depth - there.depth) // 8  # a long way takes time too
         while here is not there:
             if here.depth >= there.depth:
-                assert here.parent is not None and here.move is not None
+                assert here.parent is not None
+                assert here.move is not None
                 live.move(here.undo)
                 for packet in reversed(here.sent):
                     network.unsend(packet)
