@@ -10,6 +10,7 @@ from accordant.api.verdicts import Settings
 from accordant.api.verify import verify_all
 from accordant.command.output import output
 from accordant.command.play_options import players_of
+from accordant.errors import UsageError
 from accordant.interrupts import INTERRUPTED, interruptible
 from accordant.report.text.plurals import plural
 
@@ -110,9 +111,32 @@ def simulate(options: Namespace) -> int:
 
 def check_trace(options: Namespace) -> int:
     """Run `accordant check-trace`."""
+    from accordant.api.check_log import is_recording
+
+    for_logs = {
+        "map": options.map,
+        "nodes": options.nodes and ",".join(options.nodes),
+        "constants": options.constants,
+        "logged": options.logged,
+        "search": options.search,
+    }
+    given = {name: value for name, value in for_logs.items() if value is not None}
+    for_traces = {
+        "--module": options.module,
+        "--from": options.previous,
+        "--mode": options.mode,
+        "--properties": options.properties != "never",
+    }
     with output(options, "check-trace") as shown:
+        if given or len(options.files) > 1 or not is_recording(options.files[0]):
+            for name in (name for name, value in for_traces.items() if value):
+                if all(path.exists() for path in options.files):
+                    raise UsageError(f"{name} is for traces of Accordant nodes, not for other logs")
+            return accordant.check_log(
+                options.files, spec=options.spec, timeout=options.timeout, progress=shown, **given
+            ).exit_code
         return accordant.check_trace(
-            options.directory,
+            options.files[0],
             spec=options.spec,
             module=options.module,
             previous=options.previous,

@@ -384,12 +384,17 @@ def _check_trace_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="trace validation: check a recorded run against the model",
         description=(
             "Trace validation: merge the traces of all nodes into one execution, and check that "
-            "every step conforms to the model. Exit code 0: all steps conform; 1: a step does not "
+            "every step conforms to the model. For the log of another program, search for an "
+            "execution that explains it. Exit code 0: all steps conform; 1: a step does not "
             "conform, or a property is violated; 2: invalid input; 3: unknown."
         ),
     )
     parser.add_argument(
-        "directory", type=Path, metavar="DIRECTORY", help=("the directory that contains the traces")
+        "files",
+        type=Path,
+        nargs="+",
+        metavar="LOG",
+        help="the directory that contains the traces; or log files, or directories with logs",
     )
     parser.add_argument("--spec", type=library.spec, required=True, metavar="SPEC")
     parser.file("--module", "the module that the nodes ran (default: generated from the spec)")
@@ -406,6 +411,16 @@ def _check_trace_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="also evaluate the properties, after every N steps or at the `end` (default `never`)",
     )
     _safety_only(parser)
+    for name, metavar, help in (
+        ("--nodes", "ROLE=NAME,…", "the nodes of a role or their number, and parameter values"),
+        ("--logged", "EVENT,…", "events that the program logs even if this log has none, or `all`"),
+    ):
+        parser.add_argument(name, action="append", metavar=metavar, help=f"for logs: {help}")
+    parser.add_argument(
+        "--map", metavar="FILE.py:FUNCTION", help="for logs: a function from a line to its events"
+    )
+    parser.file("--constants", "for logs: the values of constants, as for `simulate`")
+    parser.count("--search", "for logs: how many steps to try for one line (default 100000)")
     parser.seconds("--timeout", "time limit")
     parser.flag("--json", "print the result as JSON")
     report_option(parser)
