@@ -1,0 +1,1 @@
+"""Trace validation for the logs of other programs."""

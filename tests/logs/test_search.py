@@ -87,28 +87,27 @@ def test_any_pick_and_any_answer_is_allowed(spec) -> None:
     draws = [("draw", {}), ("draw", {}), ("Won", {"ticket": "c"}), ("Opened", {"round": 70})]
     log, lottery = host(*entries, *draws), spec(LOTTERY)
     assert verdict(log, lottery) == ("conforms", None)
-    hidden = {"logged": "Stake"}
     again = host(("draw", {}), ("Won", {"ticket": "c"}))
-    assert verdict(log + again, lottery, **hidden) == ("deviates", 9)
-    assert verdict(log + host(("Opened", {"round": 70})), lottery, **hidden) == ("deviates", 8)
+    assert verdict(log + again, lottery) == ("deviates", 9)
+    assert verdict(log + host(("Opened", {"round": 70})), lottery) == ("deviates", 8)
 
 
 def test_hidden_values_are_found_and_revised(spec) -> None:
     log = host(*[("Enter", {})] * 2, ("Won", {"ticket": 1}), ("Won", {"ticket": {"id": 2}}))
-    assert verdict(log, spec(LOTTERY), logged="Stake,Opened") == ("conforms", None)
+    assert verdict(log, spec(LOTTERY)) == ("conforms", None)
     log += host(("Won", {"ticket": 3}))
-    assert verdict(log, spec(LOTTERY), logged="Stake,Opened") == ("deviates", 5)
+    assert verdict(log, spec(LOTTERY)) == ("deviates", 5)
 
 
 def test_a_search_over_sampled_values_never_rejects(spec) -> None:
     """The pot cannot shrink, but only some amounts of the hidden requests are tried."""
     log = host(("Pot", {"amount": 5}), ("Pot", {"amount": 12}), ("Pot", {"amount": 11}))
-    assert verdict(log[:2], spec(LOTTERY), logged="Enter,Opened") == ("conforms", None)
-    result = accordant.check_log(log, spec=spec(LOTTERY), logged="Enter,Opened", search=300)
+    assert verdict(log[:2], spec(LOTTERY)) == ("conforms", None)
+    result = accordant.check_log(log, spec=spec(LOTTERY), search=300)
     assert (result.status, result.exit_code, result.line[1]) == ("unknown", 3, 3)
     assert "raise --search" in result.detail
     log = host(("Stake", {}), ("Pot", {"amount": -4}))
-    result = accordant.check_log(log, spec=spec(LOTTERY), logged="Enter,Opened")
+    result = accordant.check_log(log, spec=spec(LOTTERY))
     assert (result.status, result.detail) == (
         "unknown",
         "only some values of int were tried in `request Stake`",
@@ -134,7 +133,7 @@ def test_links(spec, network: str, received: list[int], line: int | None) -> Non
 
 def test_failure_models(spec) -> None:
     assert verdict(host(("count", {}), ("crash", {})), spec(LOTTERY)) == ("deviates", 2)
-    log = [{"node": "t", "event": name} for name in ("Item", "crash", "restart")]
+    log = [{"node": "t", "event": name} for name in ("receive Item", "crash", "restart")]
     assert verdict(log[:2], spec(LINK.format("fifo"))) == ("conforms", None)
     assert verdict(log, spec(LINK.format("fifo"))) == ("deviates", 3)
 
@@ -191,8 +190,8 @@ def test_a_whole_protocol_is_inferred_from_an_output() -> None:
     result = accordant.check_log(log, spec=PAXOS, nodes="Acceptor=3")
     assert result
     assert result.data["inferred"]["receive Accept"] >= 2
-    log.append({"node": "m", "event": "Decided", "value": "w"})
-    assert verdict(log, PAXOS, nodes="Acceptor=3", search=300) == ("unknown", 2)
+    assert verdict(log, PAXOS, nodes="Acceptor=3", search=5) == ("unknown", 1)
+    assert accordant.check_log(log, spec=PAXOS, timeout=1e-9).detail == "out of time"
 
 
 def test_the_first_sender_owns_a_bare_ballot() -> None:

@@ -10,6 +10,7 @@ import pytest
 from tests.logs.syncobj import SPEC, check
 
 
+@pytest.mark.filterwarnings("ignore:unclosed file")  # PySyncObj leaves its metadata file open
 @pytest.mark.parametrize("restarts", [False, True])
 def test_it_conforms_with_a_journal(tmp_path: Path, restarts: bool) -> None:
     result, lines = check(tmp_path, 0, 10, journal=True, restarts=restarts)

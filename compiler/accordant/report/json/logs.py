@@ -36,5 +36,5 @@ def log_data(model: Model, verdict: LogVerdict) -> dict[str, Any]:
         "first": line.first,
         "allowed": list(why.allowed),
         "variables": dict(why.variables),
-        "spec": [{"place": str(span), "remark": name} for name, span in why.handlers],
+        "spec": [{"place": span, "remark": name} for name, span in why.handlers],
     }

@@ -195,6 +195,8 @@ def _decide(
         return refuted[node]
 
     while (line := search.line) is not None:
+        if system.impossible(line):
+            break
         if search.exhausted:
             bounds = list(search.moves.bounds)
             break

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Any, NamedTuple
 
-from accordant.diagnostics import Span
 from accordant.model.layout import Flat, StoredLeaf, StoredOption, StoredSet, flat_text, leaves
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, SetSort
 from accordant.model.term import BOOL, Sort
@@ -27,7 +26,7 @@ class Explanation(NamedTuple):
     reason: str
     allowed: tuple[str, ...] = ()
     variables: tuple[tuple[str, str], ...] = ()
-    handlers: tuple[tuple[str, Span], ...] = ()
+    handlers: tuple[tuple[str, str], ...] = ()
 
 
 def _column(system: System, sort: Sort, value: Any) -> str:
@@ -153,7 +152,7 @@ def explain(search: Search) -> Explanation:
         reason,
         tuple(allowed)[: 2 * _SHOWN],
         tuple(_variables(system, node)),
-        tuple((h.action.name, h.action.span) for h in handlers if h.action.span is not None),
+        tuple((h.action.name, str(h.action.span)) for h in handlers if h.action.span is not None),
     )
 
 

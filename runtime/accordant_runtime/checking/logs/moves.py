@@ -138,13 +138,39 @@ class Moves:
         system, silent = self.system, self.silent(state, node)
         if (node, silent) not in self._hidden:
             role, found = system.members.roles[node], []
-            for event in system.handlers[role]:
+            for event in self._influential(node):
                 peers: Sequence[Any] = system.senders(event) if event.kind == "receive" else [None]
                 peers = [peer for peer in peers if silent or not system.logged(node, event, peer)]
                 if peers and not (event.kind == "crash" and role in system.stops):
                     found.append((event, peers))
             self._hidden[node, silent] = found
         return self._hidden[node, silent]
+
+    def _influential(self, node: NodeId) -> list[Event]:
+        """Return the node's triggers whose steps can affect a line, directly or through variables.
+
+        A step of any other trigger can be deleted from an execution, so it is never tried.
+        """
+        system = self.system
+        handlers = system.handlers[system.members.roles[node]]
+        shown = system.logged.others[node]
+
+        def visible(effect: tuple[str, str]) -> bool:
+            return effect[0] == "send" or system.vocabulary.event("", *effect) in shown
+
+        found = {
+            event
+            for event, own in handlers.items()
+            if event in shown
+            or event.kind not in ("request", "timeout")
+            or any(visible(effect) for handler in own for effect in handler.emits)
+        }
+        while True:
+            read = {s for event in found for handler in handlers[event] for s in handler.reads}
+            more = {e for e, own in handlers.items() if any(h.action.changed & read for h in own)}
+            if more <= found:
+                return [event for event in handlers if event in found]
+            found |= more
 
     def of(self, state: State) -> Stream:
         """Yield the moves of a state."""
@@ -209,7 +235,7 @@ class Moves:
     def _direct(self, state: State, node: NodeId, cost: float) -> Stream:
         """Yield the moves that explain the node's next line without a hidden step."""
         system, line = self.system, self.next_line(state, node)
-        if line is None:
+        if line is None or system.impossible(line):
             return
         event, dues = line.event, state.dues[self.index[node]]
         if event.kind in EFFECTS:
@@ -222,10 +248,6 @@ class Moves:
         move = Move(node, event, line)
         if event.kind in ("start", "restart", "crash"):
             handlers = system.handlers[role].get(event, [])
-            if event.kind == "crash" and role in system.never_crashes:
-                return
-            if event.kind == "restart" and role in system.stops:
-                return
             if not handlers or (up and event.kind != "crash") or (not up and event.kind == "crash"):
                 yield cost, move
             for handler in handlers:
@@ -239,7 +261,7 @@ class Moves:
                 self._deliveries(state, move, cost, system.network.matching(line, inside))
             )
             yield from _merged(streams)
-        elif up and role in event.roles:
+        elif up:
             yield from self._trigger(state, move, cost, line.fields, None)
 
     def hidden_steps(self, state: State, node: NodeId, guided: bool = True) -> list[Stream]:

@@ -113,6 +113,12 @@ class System:
         symbol = self.phases.get(self.members.roles[node])
         return "Up" if symbol is None else self.state.structure.functions[symbol][node,]
 
+    def impossible(self, line: Line) -> bool:
+        """Whether the node's role never has the line's event, in any state."""
+        role, event = self.members.roles[line.node], line.event
+        forbidden = {"crash": self.never_crashes, "restart": self.stops}.get(event.kind, ())
+        return role in forbidden or role not in event.roles
+
     def senders(self, event: Event) -> list[NodeId]:
         """Return the nodes that can send the message of a receive event."""
         return [node for role, nodes in self.nodes.items() if role in event.peers for node in nodes]
