@@ -56,6 +56,7 @@ CLAIMS = {
     "tests/embedding/test_documentation.py": {"docs/embedding.md": "python=2 sh=2 toml=1"},
     "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=2"},
     "tests/examples/test_documentation.py": {"docs/examples.md": "console"},
+    "tests/logs/test_command.py": {"docs/logs.md": "console python=2"},
     "tests/kv/test_moving.py": {"docs/kv.md": "python=1"},
     "tests/playing/test_javascript.py": {"docs/model-based-testing.md": "sh=1"},
     "tests/playing/test_objects.py": {"docs/model-based-testing.md": "python=1"},

@@ -38,6 +38,8 @@ ARGUMENTS = {
     "python -m benchmarks.kv.image": "100000",
     "python -m benchmarks.kv.ratios": "--seconds 0.2 --rounds 1",
     "python -m benchmarks.streams": "raft multi_paxos",
+    "python -m benchmarks.logs": "300",
+    "python -m tests.logs.syncobj": "1 5",
     "python -m benchmarks.editor": "--names 2",
     "python -m benchmarks.scaling": "--sizes 3",
     "python -m accordant": "--version",
