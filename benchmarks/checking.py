@@ -5,6 +5,9 @@
 Each tree runs its own `accordant simulate` on its own module, in turn. Times are the CPU time of
 the command with its workers, and the least of all rounds counts. The rate leaves out what the
 command takes with a single step: imports, compiling the spec, and starting workers.
+
+A command whose seeds take over ten seconds of wall time spends a tenth of that on a model search.
+On a busy machine the baseline may get there, which raises the ratios by up to a tenth.
 """
 
 from __future__ import annotations
@@ -80,26 +83,33 @@ def _children() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
+def source_tree(baseline: str, folder: Path) -> Path:
+    """Return the directory of that name, or else that commit unpacked into `folder`."""
+    if Path(baseline).is_dir():
+        return Path(baseline).resolve()
+    archive = subprocess.run(
+        ["git", "archive", baseline], cwd=ROOT, capture_output=True, check=False
+    )
+    if archive.returncode:
+        raise SystemExit(f"{baseline} is neither a directory nor a commit of this checkout")
+    subprocess.run(["tar", "-x"], input=archive.stdout, cwd=folder, check=True)
+    return folder
+
+
 def main() -> int:
     """Measure and print a table."""
     parser = argparse.ArgumentParser(description="Measure checked simulation against a commit.")
     parser.add_argument("protocols", nargs="*", default=["paxos"], metavar="PROTOCOL")
-    parser.add_argument("--baseline", default="4bbd483", metavar="COMMIT")
+    parser.add_argument("--baseline", default="4bbd483", help="a commit or a source tree")
     parser.add_argument("--rounds", type=int, default=3, metavar="N")
     parser.add_argument("--seeds", type=int, default=100, metavar="N")
     options = parser.parse_args()
-    archive = subprocess.run(
-        ["git", "archive", options.baseline], cwd=ROOT, stdout=subprocess.PIPE, check=False
-    )
-    if archive.returncode:
-        print(f"this checkout has no commit {options.baseline}", file=sys.stderr)
-        return 2
-    print("| protocol | steps/s | baseline | ratio | command, s | baseline | ratio | same runs |")
-    print("| --- " * 8 + "|")
     with TemporaryDirectory(prefix="accordant-baseline-") as folder:
-        subprocess.run(["tar", "-x"], input=archive.stdout, cwd=folder, check=True)
+        baseline = source_tree(options.baseline, Path(folder))
+        print("| protocol | steps/s | baseline | ratio | command, s | baseline | ratio | alike |")
+        print("| --- " * 8 + "|")
         for protocol in options.protocols:
-            new, old = Measured(ROOT), Measured(Path(folder))
+            new, old = Measured(ROOT), Measured(baseline)
             for one in (new, old):
                 simulate(one.tree, protocol, "--seeds", "1")  # writes the bytecode
             for _ in range(max(1, options.rounds)):

@@ -52,7 +52,8 @@ def compared(module, model, sizes, seeds, **options):
 
 def flawed(case, seeds):
     module, model = cases.module(case.path), cases.compiled(case.path).model
-    return compared(module, model, case.sizes, seeds, steps=200)
+    sizes = {"f": 1, **case.sizes} if "f" in module.CLUSTER_FIELDS else case.sizes
+    return compared(module, model, sizes, seeds, steps=200)
 
 
 QUICK = ("paxos_deaf_proposer", "paxos_half_quorum", "two_phase_commit_majority")
