@@ -7,8 +7,8 @@ violation is always the result of a full evaluation, and is reported when that w
 
 Deriving and compiling triggers takes milliseconds, more than a cheap property takes in a whole
 campaign. A property gets them only once its full evaluations have cost about as much, and loses
-them between runs if they turn out to be slower. That is measured in time, which decides how a
-property is evaluated but never the result.
+them between runs if they turn out to be slower. That is measured in CPU time, which decides how
+a property is evaluated but never the result.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import math
 from collections.abc import Callable, Iterable, Sequence, Set
 from dataclasses import dataclass
 from operator import itemgetter
-from time import perf_counter
+from time import thread_time
 from typing import Any, Final
 
 from accordant.finite.counted import is_met
@@ -32,18 +32,18 @@ from accordant.model.term import Symbol, Term, negation, subterms, symbols_of
 PATIENCE: Final = 300e-6
 """Seconds per subterm of a property that its full evaluations may take before it gets triggers."""
 
-_CHEAP: Final = 15e-6
+_CHEAP: Final = 20e-6
 """Seconds of each full evaluation that do not count, since triggers would take as long."""
 
-_SAMPLE: Final = 1e-3
-"""Seconds that one call counts for at most: the process may have been suspended in it."""
+_STRIDE: Final = 5
+"""One full evaluation in so many is timed, and the triggers of one step in so many."""
 
 
 @dataclass(slots=True, eq=False)
 class _Property:
     """`excess` is the time that triggers might have saved; at `budget` the property gets them.
 
-    `seconds` and `calls` are those of its full evaluations without triggers. With triggers, `saved`
+    `seconds` and `calls` are those of its timed evaluations. With triggers, `saved`
     is the estimated time of the evaluations that were skipped, less that of the triggers.
     """
 
@@ -55,6 +55,7 @@ class _Property:
     excess: float = 0.0
     seconds: float = 0.0
     calls: int = 0
+    untimed: int = 0
     saved: float = 0.0
     derived: bool = False
     incremental: bool = False
@@ -83,6 +84,7 @@ class Properties:
         self._searches: dict[Event, list[_Search]] = {}
         self._readers: dict[frozenset[Symbol], list[_Property]] = {}
         self._journaling = False
+        self._steps = 0
 
     def follow(self, state: LiveState) -> None:
         """Begin a run in `state`, of which nothing is known."""
@@ -106,22 +108,31 @@ class Properties:
             if one.settled and changed is not None:
                 one.saved += one.seconds / one.calls
                 continue
-            started = perf_counter()
-            holds = one.holds(structure)
-            if not one.incremental:
-                seconds = perf_counter() - started
-                one.seconds += seconds if seconds < _SAMPLE else _SAMPLE
-                one.calls += 1
-                if seconds > _CHEAP:
-                    one.excess += min(seconds, _SAMPLE) - _CHEAP
-                if one.excess >= one.budget:
-                    self._use_triggers(one)
+            if one.incremental or one.untimed:
+                one.untimed -= not one.incremental
+                holds = one.holds(structure)
+            else:
+                holds = self._timed(one)
             one.settled = holds and one.incremental
             if not holds:
                 found.append(one.name)
         if self._journaling:
             self._state.journal = Journal()
         return found
+
+    def _timed(self, one: _Property) -> Any:
+        """Evaluate a property in full, and give it triggers once that has cost enough."""
+        started = thread_time()
+        holds = one.holds(self._state.structure)
+        seconds = thread_time() - started
+        one.seconds += seconds
+        one.calls += 1
+        one.excess += _STRIDE * max(0.0, seconds - _CHEAP)
+        if one.excess >= one.budget:
+            self._use_triggers(one)
+        else:
+            one.untimed = _STRIDE - 1
+        return holds
 
     def _property(self, name: str) -> _Property:
         formula = next(p.formula for p in self._machine.model.properties if p.name == name)
@@ -152,7 +163,8 @@ class Properties:
 
     def _unsettle(self, journal: Journal) -> None:
         """Run the triggers for all that has changed since the last call."""
-        structure = self._state.structure
+        self._steps += 1
+        structure, timed = self._state.structure, self._steps % _STRIDE == 0
         for one in self._reading(journal.unexplained) if journal.unexplained else ():
             one.settled = False
         for event, rows in journal.events(structure):
@@ -164,13 +176,13 @@ class Properties:
                     trigger = search.trigger
                     compiled = self._machine.compile(trigger.formula, trigger.parameters)
                     finds = search.finds = compiled.function
-                started = perf_counter()
+                started = thread_time() if timed else 0.0
                 for arguments in set(map(search.select, rows)):
                     if finds(structure, *arguments):
                         one.settled = False
                         break
-                seconds = perf_counter() - started
-                one.saved -= seconds if seconds < _SAMPLE else _SAMPLE
+                if timed:
+                    one.saved -= _STRIDE * (thread_time() - started)
 
 
 def _selector(columns: tuple[int, ...]) -> Callable[[Row], Row]:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from accordant.finite.structure import Row, Value
 from accordant.model.clocks import NANOSECONDS, ClockLayout
-from accordant.model.term import Sort, Symbol
+from accordant.model.term import Symbol
 
 from accordant_runtime.contract import NodeId
 
@@ -16,9 +16,10 @@ def clock_values(
 ) -> dict[Symbol, dict[Row, Value]]:
     """Return the values of the model's clocks at the nodes that have a reading."""
     found: dict[Symbol, dict[Row, Value]] = {}
+    clocks, units = {clock.arguments[0].name: clock for clock in layout.clocks}, layout.units
     for node, reading in readings.items():
-        if (clock := layout.clock_of(Sort(roles[node]))) is not None:
-            found.setdefault(clock, {})[node,] = reading * layout.units // NANOSECONDS
+        if (clock := clocks.get(roles[node])) is not None:
+            found.setdefault(clock, {})[node,] = reading * units // NANOSECONDS
     return found
 
 
