@@ -46,6 +46,7 @@ FORMS = {
     "no last line break": lines().rstrip(),
     "prefixes": lines().replace("{", "12:00:01 INFO [{main}] {"),
     "other lines": b'caf\xe9\n[1]\n{"event": "gc"}\n{"event": 3}\n\n' + lines().encode(),
+    "cut line of another event": '{"event": "gc", "fre\n' + lines(),
     "other spellings": lines().replace('"Ship"', '"ship"').replace('"order"', '"Order"'),
 }
 
@@ -87,6 +88,11 @@ def test_a_deviation_is_located_in_each_format() -> None:
     assert "a.log:16" in Path("a.html").read_text()
 
 
+def test_all_objects_of_a_line_are_read() -> None:
+    assert check(json.dumps(EVENTS)).code == 0
+    assert check(json.dumps([*EVENTS, *EVENTS[2:4]])).code == 1
+
+
 def test_typos_get_advice() -> None:
     result = check(lines().replace('"Done"', '"Donee"').replace('"order"', '"ordr"', 1))
     assert (
@@ -108,6 +114,7 @@ def test_typos_get_advice() -> None:
         ('{"node": "s", "event": "Ship", "to": ["w"]}\n', "", "a line per receiver"),
         ('{"node": "s", "event": "Ship", "from": "a", "to": "b"}\n', "", "node is `s`"),
         ('{"node": "s", "event": "Ship"}\n', "", "could be a Shop or a Warehouse"),
+        ('{"node": "s", "event": "Place",}\n' + lines(), "", "a.log:1: this `Place` event is not"),
         (b"\x1f\x8bnot gzip at all", "", "damaged gzip"),
         (lines(), "--nodes Shop=a,b", "`shop` is not among the nodes"),
         (lines(), "--nodes Shops=2", "no role or parameter is called `Shops`"),

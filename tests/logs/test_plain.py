@@ -20,7 +20,8 @@ MODULE = module_of(
     enum Colour: LightRed, Blue
     record Entry(term: Term, ballot: Ballot)
     union Op: Put(key: Key, entry: Entry), Noop
-    request All(ops: list Op, clock: map Node to int, colours: set Colour, last: option (Term, bool))
+    request All(ops: list Op, clock: map Node to int, colours: set Colour,
+        last: option (Term, bool))
     role Node:
         on request All(ops, clock, colours, last): pass
     """).protocol

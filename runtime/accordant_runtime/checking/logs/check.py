@@ -157,6 +157,12 @@ def _read(
             if not source.unfinished:
                 raise
             reader.cut[source.file] = source
+    for name, source in reader.damaged.items():
+        if vocabulary.named(name):  # skipping it could hide a deviation, or cause one
+            raise LogError(
+                f"{source}: this `{name}` event is not valid JSON; "
+                "repair or remove the line, or read the format with --map"
+            )
     if not any(line.event.name for line in lines):
         unknown = list(islice(vocabulary.unknown, 8))
         found = (
@@ -279,5 +285,4 @@ def _warnings(vocabulary: Vocabulary, reader: Reader) -> list[str]:
                 f"did you mean `{near}`?"
             )
     found = found[:20]
-    found += [f"{source}: skipped, since it is not valid JSON" for source in reader.damaged[:5]]
     return found + [f"{source}: skipped, since it seems cut off" for source in reader.cut.values()]

@@ -62,7 +62,7 @@ class Reader:
     def __init__(self, mapper: Mapper | None = None) -> None:
         self.total = 0
         self.cut: dict[str, Source] = {}
-        self.damaged: list[Source] = []
+        self.damaged: dict[str, Source] = {}  # events that are named in invalid JSON
         self._mapper = mapper
         self._wants_path = False
         if mapper is not None:
@@ -85,7 +85,7 @@ class Reader:
         lines = re.split("\r*\n|\r", data[len(mark) :].decode(encoding, "backslashreplace"))
         for number, text in enumerate(lines, 1):
             if text.strip():
-                unfinished = number == len(lines) and _json(text) is None
+                unfinished = number == len(lines) and not _json(text)[0]
                 yield from self._records(Source(name, number, text, unfinished), text)
 
     def given(self, name: str, items: Iterable[Any]) -> Iterator[tuple[Source, Mapping[str, Any]]]:
@@ -97,12 +97,13 @@ class Reader:
         self.total += 1
         if self._mapper is not None:
             records = self._mapped(self._mapper, source, item)
-        elif (record := _json(item) if isinstance(item, str) else item) is not None:
-            records = [record]
+        elif isinstance(item, str):
+            records, rest = _json(item)
+            if not source.unfinished:
+                for name in _EVENT.findall(rest):
+                    self.damaged.setdefault(name, source)
         else:
-            records = []
-            if not source.unfinished and '"event"' in item:
-                self.damaged.append(source)
+            records = [item]
         if source.unfinished and not records:
             self.cut[source.file] = source
         for record in records:
@@ -128,15 +129,18 @@ class Reader:
         return [] if found is None else [found]
 
 
-def _json(text: str) -> Mapping[str, Any] | None:
-    """Return the object in a line, which may follow a prefix such as a timestamp."""
-    starts = (found.start() for found in re.finditer(r'\{\s*"', text))
-    with suppress(ValueError, RecursionError, StopIteration):
-        record: Mapping[str, Any] = _DECODER.raw_decode(text, next(starts))[0]
-        return record
-    return None
+def _json(text: str) -> tuple[list[Any], str]:
+    """Return the objects in a line, which may follow a prefix, and the text after them."""
+    records, end = [], 0
+    with suppress(ValueError, RecursionError):
+        while start := _OBJECT.search(text, end):
+            record, end = _DECODER.raw_decode(text, start.start())
+            records.append(record)
+    return records, text[end:]
 
 
+_OBJECT = re.compile(r'\{\s*"')
+_EVENT = re.compile(r"""["']event["']\s*:\s*["']([^"']*)["']""")
 _DECODER = json.JSONDecoder()
 
 
