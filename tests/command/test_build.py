@@ -13,13 +13,14 @@ from tests.command.running import ONCE, run
 
 def test_a_proved_spec_is_built(work: Path) -> None:
     result = run("build", "once.accord")
-    assert (result.code, result.out, result.err) == (0, "generated/once.py: written\n", "")
+    assert (result.code, result.err) == (0, "")
+    assert result.out.startswith("generated/once.py: written\n  validated (")
     text = (work / "generated/once.py").read_text()
     assert "PROVED: Final = True" in text
 
 
 def test_a_spec_that_lacks_invariants_is_proved_with_those_that_are_found(work: Path) -> None:
-    assert run("build", "weak.accord").out == "generated/weak.py: written\n"
+    assert run("build", "weak.accord").out.startswith("generated/weak.py: written\n")
     assert "PROVED: Final = True" in (work / "generated/weak.py").read_text()
 
 
@@ -64,7 +65,10 @@ def test_one_refusal_keeps_no_other_back(work: Path) -> None:
     (work / "generated").mkdir()
     (work / "generated/forgetful.py").write_text("old")
     result = run("build", "forgetful.accord", "once.accord")
-    assert (result.code, result.out) == (2, "generated/once.py: written\n")
+    assert (result.code, re.findall(r"(?m)^\S.*", result.out)) == (
+        2,
+        ["generated/once.py: written"],
+    )
     assert result.err.count("is not proved") == 1
     assert (work / "generated/forgetful.py").read_text() == "old"
     (work / "generated/once.py").write_text("other")

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Literal, TypeAlias
 
 from accordant import library
 from accordant.api import calls
@@ -13,23 +14,34 @@ from accordant.api.calls import Call, Callback, PathLike
 from accordant.api.overwriting import MODULE, may_write
 from accordant.api.result import Result, Views, Warnings
 from accordant.api.upgrade_plan import Plan, plan_of
+from accordant.api.validation import Validated, validated
 from accordant.api.verdicts import Mode, Settings, previous_of
-from accordant.api.versions import previous as entry_of
+from accordant.api.versions import recorded
 from accordant.check.growth import growing
 from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.emit import emit, module_name
-from accordant.emit.identity import spec_hash
 from accordant.emit.output import write_modules
 from accordant.emit.upgrades import Previous, summary
+from accordant.errors import InternalError
 from accordant.frontend import Compiled, compile_within
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.report.ci.outcome import Outcome
+from accordant.report.ci.validation import of_build
+from accordant.report.json.validation import validation_data
+from accordant.report.text import validation as wording
+from accordant.translation.result import Check
 from accordant.verdict import Report, Status
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import Crew
 
+_Status: TypeAlias = Literal["written", "current", "stale", "unknown"]
+
 _STALE = "out of date: differs from the output of `accordant build`"
+_UNCHECKED = (
+    "unknown: the code is up to date, but the time limit was reached before the header's "
+    "statement on validation was checked; raise it with --timeout"
+)
 
 BUILT: frozenset[Status] = frozenset(("proved", "as expected", "nothing claimed"))
 """What a spec may be found to be to be built: a module says itself if nothing was to be proved."""
@@ -37,14 +49,23 @@ BUILT: frozenset[Status] = frozenset(("proved", "as expected", "nothing claimed"
 
 @dataclass(frozen=True, kw_only=True, repr=False, eq=False)
 class BuildResult(Result):
-    """The result of `build`: the module's `path` and its `source`. It can be used as that path."""
+    """The result of `build`: the module's `path` and its `source`. It can be used as that path.
+
+    `checks` are the verdicts of translation validation; an unproved module has none.
+    """
 
     command = "build"
 
-    status: Literal["written", "current", "stale"]
+    status: _Status
     path: Path
     source: str
     proved: bool
+    checks: tuple[Check, ...] = ()
+
+    @property
+    def validated(self) -> bool:
+        """Whether every part of the module was validated against the model."""
+        return bool(self.checks) and all(check.status == "validated" for check in self.checks)
 
     def __fspath__(self) -> str:
         return str(self.path)
@@ -65,12 +86,13 @@ def build(
     cache: bool | PathLike = True,
     progress: Callback | None = None,
 ) -> BuildResult:
-    """Prove a spec and write its module into `output`; with `check`, only compare.
+    """Prove a spec, and validate and write its module into `output`; with `check`, only compare.
 
     The upgrade from the `previous` versions, or from those that the spec names, is proved too, and
     recorded in the module.
     Raises `SpecError` if the spec has errors or is not proved, or if the module would replace a
-    file that Accordant did not generate.
+    file that Accordant did not generate. Raises `InternalError` if the code differs from the
+    model.
     """
     calls.check_flags(unproved=unproved, check=check)
     settings = Settings(
@@ -103,50 +125,69 @@ def build_all(
         plans = {target: plan_of(one, settings) for target, one in targets.items()}
         proofs = {} if unproved else _proofs(targets, plans, settings, call)
         refused = {path: proof.refusal for path, proof in proofs.items() if proof.refusal}
-        texts = {
-            target: _module(one, target, proofs.get(target) or _unproved(plans[target]))
+        modules = {
+            target: _validated(one, target, proofs[target], settings, call)
+            if target in proofs
+            else _Module(
+                _text(one, target, _unproved(plans[target]), wording.UNPROVED), Validated(())
+            )
             for target, one in targets.items()
             if target not in refused
         }
+        wrong = [module.difference for module in modules.values() if module.difference]
+        modules = {path: module for path, module in modules.items() if not module.difference}
         if not check:
-            _check_targets({path: targets[path] for path in texts})
-            write_modules(texts)
+            _check_targets({path: targets[path] for path in modules})
+            write_modules({path: module.text for path, module in modules.items()})
         results = [
-            call.report(_result(targets[path], path, text, proofs.get(path), check))
-            for path, text in texts.items()
+            call.report(_result(targets[path], path, module, proofs.get(path), check))
+            for path, module in modules.items()
         ]
+        if wrong:
+            call.warn(Warnings.of(tuple(refused.values())))
+            raise InternalError("\n".join(wrong))
         if refused:
             raise SpecError(tuple(refused.values()))
         return results
 
 
 def _result(
-    one: Compiled, path: Path, source: str, proof: _Proof | None, check: bool
+    one: Compiled, path: Path, module: _Module, proof: _Proof | None, check: bool
 ) -> BuildResult:
-    status: Literal["written", "current", "stale"]
+    status: _Status
     spec, notes, proved = one.source.path, _notes(one), proof is not None
+    checks, late = module.validation.checks, module.validation.out_of_time
+    outcomes = of_build(checks, str(path))
+    present = _read(path) if check else None
     if not check:
         status, text = "written", f"{path}: written{'' if proved else ', not proved'}\n"
         text += "".join(f"  {summary(entry)}\n" for entry in (proof.upgrades if proof else ()))
         text += "".join(f"  note: {limit}\n" for limit in (proof.limits if proof else ()))
+        text += wording.of_build(checks, str(path), late) if proved else ""
         text += "".join(f"{spec}:{note['line']}: note: {note['message']}\n" for note in notes)
-        outcomes = []
-    elif _read(path) == source:
+    elif late and wording.without_statement(present or "") == wording.without_statement(
+        module.text
+    ):
+        status, text = "unknown", f"{path}: {_UNCHECKED}\n"
+        outcomes.append(Outcome(spec, "module", str(path), "unknown", text.rstrip()))
+    elif present == module.text:
         status, text = "current", ""
-        outcomes = [Outcome(spec, "module", str(path), "passed", "up to date")]
+        outcomes.append(Outcome(spec, "module", str(path), "passed", "up to date"))
     else:
         status, text = "stale", f"{path}: {_STALE}\n"
-        outcomes = [Outcome(spec, "module", str(path), "failed", text.rstrip())]
+        outcomes.append(Outcome(spec, "module", str(path), "failed", text.rstrip()))
     data = {"file": spec, "protocol": one.model.name, "status": status, "module": str(path)}
+    more = {"notes": notes, "validation": validation_data(checks, late) if proved else None}
     return BuildResult(
         protocol=one.model.name,
         file=Path(spec),
         status=status,
         warnings=Warnings.of(one.warnings),
         path=path,
-        source=source,
+        source=module.text,
         proved=proved,
-        _views=Views(lambda: text, lambda: {**data, "notes": notes}, lambda: outcomes),
+        checks=checks,
+        _views=Views(lambda: text, lambda: {**data, **more}, lambda: outcomes),
     )
 
 
@@ -225,7 +266,40 @@ class _Proof:
     limits: tuple[str, ...] = ()
 
 
-def _module(one: Compiled, target: Path, proof: _Proof) -> str:
+@dataclass(frozen=True, slots=True)
+class _Module:
+    """The text of a module and its validation. With a `difference`, it must not be written."""
+
+    text: str
+    validation: Validated
+    difference: str = ""
+
+
+def _validated(
+    one: Compiled, target: Path, proof: _Proof, settings: Settings, call: Call
+) -> _Module:
+    """Emit and validate a module. If a part is not validated, only the header then changes."""
+    text = _text(one, target, proof, wording.statement(()))
+    call.begin(one.model.name)
+    try:
+        found = validated(text, one, settings.timeout, settings.cache is not False, call)
+    except Exception as error:  # a bug in the validator must not withhold a proved module
+        if error is call.raised or os.environ.get("ACCORDANT_DEBUG"):
+            raise
+        reason = f"internal error in the validator: {InternalError.of(error)}"
+        found = Validated((Check("", "all parts", "undecided", reason),))
+    if found.status == "validated":
+        return _Module(text, found)
+    if found.status == "differs":  # lines are those of the module that the user can get
+        final = _text(one, target, _Proof(None, proof.upgrades), wording.UNPROVED)
+    else:
+        final = _text(one, target, proof, wording.statement(found.checks, found.out_of_time))
+    found = found.shifted(final.count("\n") - text.count("\n"))
+    wrong = wording.miscompiled(found.checks, str(target)) if found.status == "differs" else ""
+    return _Module(final, found, wrong)
+
+
+def _text(one: Compiled, target: Path, proof: _Proof, validation: str) -> str:
     """Return the text of a module."""
     results = () if proof.report is None else proof.report.linearizabilities
     return emit(
@@ -234,14 +308,12 @@ def _module(one: Compiled, target: Path, proof: _Proof) -> str:
         proved=proof.report is not None,
         model_checked=tuple(result.claim.name for result in results if result.status != "proved"),
         upgrades=proof.upgrades,
+        validation=validation,
     )
 
 
 def _unproved(plan: Plan | None) -> _Proof:
-    if plan is None:
-        return _Proof(None)
-    reason = "it was built with --unproved"
-    return _Proof(None, (entry_of(plan.old[-1], plan.new, proved=None, reason=reason),))
+    return _Proof(None, () if plan is None else (recorded(plan, None),))
 
 
 def _proofs(
@@ -285,14 +357,7 @@ def _upgrade(plan: Plan, settings: Settings, pool: Crew | None, call: Call) -> _
             checked.new, (), Diagnostic(Code.UNPROVED, message, plan.new.protocol.span, advice)
         )
     rolling = checked.proves("rolling")
-    entry = entry_of(
-        plan.old[-1],
-        plan.new,
-        proved="rolling" if rolling else "stop",
-        reason="" if rolling else "a rolling upgrade was not proved",
-        rollback=checked.proves("rollback"),
-        earlier=tuple(spec_hash(one.protocol) for one in plan.old[:-1]),
-    )
+    entry = recorded(plan, "rolling" if rolling else "stop", rollback=checked.proves("rollback"))
     notes = (n for one in checked.attempts.values() if one.proved for n in limits(one.composed))
     return _Proof(checked.new, (entry,), limits=tuple(dict.fromkeys(notes)))
 

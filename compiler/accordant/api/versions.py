@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Literal
 
+from accordant.api.upgrade_plan import Plan
+from accordant.emit.identity import spec_hash
 from accordant.emit.upgrades import Move, Previous
 from accordant.frontend import Compiled
 from accordant.upgrade import migrations
@@ -25,3 +27,19 @@ def previous(
         for direction, roles in found.moves.items()
     }
     return Previous(old.protocol, proved, reason, rollback, moves, found.protocol, earlier)
+
+
+def recorded(
+    plan: Plan, proved: Literal["rolling", "stop"] | None, *, rollback: bool = False
+) -> Previous:
+    """Return the entry that `build` writes for a plan, given what was proved."""
+    if proved is None:
+        return previous(plan.old[-1], plan.new, proved=None, reason="it was built with --unproved")
+    return previous(
+        plan.old[-1],
+        plan.new,
+        proved=proved,
+        reason="" if proved == "rolling" else "a rolling upgrade was not proved",
+        rollback=rollback,
+        earlier=tuple(spec_hash(one.protocol) for one in plan.old[:-1]),
+    )

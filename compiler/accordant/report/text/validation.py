@@ -57,7 +57,8 @@ def text_report(checks: Sequence[Check], path: str, late: bool) -> str:
     lines = [f"{path}: {verdict(checks)} ({_count(checks)})"]
     lines += (line for check in _open(checks) for line in _entry(check, path))
     lines += [f"  note: {_LATE}"] if late else []
-    lines += [] if verdict(checks) == "differs" else [_fill(_trusted("trusted"), "  ")]
+    if verdict(checks) != "differs" and len(_open(checks)) < len(checks):
+        lines.append(_fill(_trusted("trusted"), "  "))
     return "".join(f"{line}\n" for line in lines)
 
 

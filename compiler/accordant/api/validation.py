@@ -1,0 +1,75 @@
+"""One run of the translation validator, under a time limit and through the cache."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Final
+
+from msgspec import structs
+
+from accordant.api.calls import Call
+from accordant.cache import Cache, default_directory, key_of
+from accordant.deadline import Deadline, OutOfTime, limited
+from accordant.frontend import Compiled
+from accordant.interrupts import interruptible
+from accordant.translation.result import Check, Status, Validation
+
+_ROUNDING: Final = 0.05
+"""The solver's timer counts whole milliseconds on another clock, so it may fire a little early."""
+
+
+@dataclass(frozen=True, slots=True)
+class Validated:
+    """The verdicts on a module. Unless it ran `out_of_time`, they are the same in every run."""
+
+    checks: tuple[Check, ...]
+    out_of_time: bool = False
+
+    @property
+    def status(self) -> Status:
+        """The worst verdict."""
+        return Validation(self.checks).status
+
+    def shifted(self, lines: int) -> Validated:
+        """Return the verdicts for the same code under a header that is longer by `lines`."""
+        checks = (replace(c, line=None if c.line is None else c.line + lines) for c in self.checks)
+        return replace(self, checks=tuple(checks))
+
+
+def validated(source: str, one: Compiled, seconds: float, cached: bool, call: Call) -> Validated:
+    """Validate the text of a module against a spec's model."""
+    if not cached:
+        return _run(source, one, seconds, call)
+    # The model is a function of the checked protocol, and `Cache` adds Accordant's own sources.
+    program = structs.replace(one.protocol, source=None, imports=())
+    cache, key = Cache(default_directory()), key_of("validation", source, program)
+    found = cache.get(key, Validated)
+    if found is None:
+        found = _run(source, one, seconds, call)
+        if not found.out_of_time:
+            cache.put(key, found)
+    return found
+
+
+def _run(source: str, one: Compiled, seconds: float, call: Call) -> Validated:
+    from accordant.translation.validator import validate
+
+    deadline, done = Deadline(seconds), dict[str, Check]()
+
+    def progress(check: Check) -> None:
+        if check.title not in done or done[check.title].status == "validated":
+            done[check.title] = check
+        call.advance(len(done), None, f"validating {check.title}")
+
+    def work() -> Validation:
+        return validate(source, one.protocol, one.model, seconds=seconds, progress=progress)
+
+    try:
+        with interruptible(give_up=None):
+            checks = limited(seconds, work).checks
+    except OutOfTime:  # a part has several verdicts, so none is known to be complete
+        found = (check for check in done.values() if check.status != "validated")
+        rest = Check("", "the remaining parts", "undecided", "the time limit was reached")
+        return Validated((*found, rest), out_of_time=True)
+    complete = all(check.status == "validated" for check in checks)
+    return Validated(checks, not complete and deadline.remaining < _ROUNDING)
