@@ -27,6 +27,7 @@ CLAIMS = {
     },
     "tests/test_readme.py": {
         "docs/upgrades.md": "console",
+        "docs/validation.md": "console",
         "README.md": "console",
         "docs/coming-from.md": "console",
         "docs/tasks.md": "console python=2 sh=2",

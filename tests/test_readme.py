@@ -87,6 +87,7 @@ AFTERWARDS: dict[str, Callable[[Shell], None] | None] = {
     "docs/tasks.md": finish_the_tasks,
     "docs/coming-from.md": None,
     "docs/upgrades.md": None,
+    "docs/validation.md": None,
 }
 
 

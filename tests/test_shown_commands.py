@@ -40,6 +40,7 @@ ARGUMENTS = {
     "python -m benchmarks.streams": "raft multi_paxos",
     "python -m benchmarks.logs": "300",
     "python -m tests.logs.syncobj": "1 5",
+    "python -m benchmarks.validation": "pn_counter",
     "python -m benchmarks.editor": "--names 2",
     "python -m benchmarks.scaling": "--sizes 3",
     "python -m accordant": "--version",

@@ -10,18 +10,22 @@ from accordant.api.modules import load
 from accordant.api.replay import SimulateResult
 from accordant.api.result import Progress, Result
 from accordant.api.simulate import simulate
+from accordant.api.validate import ValidateResult, validate
 from accordant.api.verdicts import Claim, Execution, VerifyResult
 from accordant.api.verify import verify
 from accordant.deadline import OutOfTime
 from accordant.diagnostics import Diagnostic, SpecError
 from accordant.errors import InternalError, UsageError
 from accordant.frontend import compile_file
+from accordant.translation.result import Check, Difference
 
 __all__ = [
     "AccordantError",
     "BuildResult",
+    "Check",
     "Claim",
     "Diagnostic",
+    "Difference",
     "Execution",
     "ExploreResult",
     "InferResult",
@@ -36,6 +40,7 @@ __all__ = [
     "SpecError",
     "TraceResult",
     "UsageError",
+    "ValidateResult",
     "VerifyResult",
     "build",
     "check_log",
@@ -45,5 +50,6 @@ __all__ = [
     "infer",
     "load",
     "simulate",
+    "validate",
     "verify",
 ]

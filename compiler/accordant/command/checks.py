@@ -41,6 +41,22 @@ def build(options: Namespace) -> int:
     return shown.exit_code
 
 
+def validate(options: Namespace) -> int:
+    """Run `accordant validate`."""
+    from accordant.api.validate import validate_all
+
+    with output(options, "validate") as shown, interruptible():
+        validate_all(
+            options.files,
+            spec=options.spec,
+            previous=options.previous,
+            timeout=options.timeout,
+            cache=not options.no_cache and (options.cache or True),
+            progress=shown,
+        )
+    return shown.exit_code
+
+
 def infer(options: Namespace) -> int:
     """Run `accordant infer`."""
     with output(options, "infer") as shown, interruptible():

@@ -24,6 +24,7 @@ from accordant.command.infer_options import add_infer, add_inference
 from accordant.command.members_options import add_members
 from accordant.command.play_options import add_play
 from accordant.command.publish import add_publishing
+from accordant.command.validate_options import add_validate
 from accordant.command.workers import workers_option
 from accordant.modelcheck import LIVENESS_STATES
 
@@ -56,6 +57,7 @@ def command_line() -> argparse.ArgumentParser:
     _explore_options(commands)
     _step_options(commands)
     _build_options(commands)
+    add_validate(commands, lazily("checks", "validate"))
     _simulate_options(commands)
     _show_options(commands)
     _node_options(commands)
@@ -200,11 +202,14 @@ def _build_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser = commands.add_parser(
         "build",
         help="verify specs and generate their Python modules",
-        description="Verify each spec and generate its Python module. Unproved specs are refused.",
+        description=(
+            "Verify each spec, generate its Python module, and validate that against the model. "
+            "Unproved specs are refused."
+        ),
     )
     parser.add_argument("files", nargs="+", type=library.spec, metavar="SPEC")
     parser.directory("--output", "output directory (default: generated)", Path("generated"))
-    parser.flag("--unproved", "skip verification; the module's header records this")
+    parser.flag("--unproved", "skip verification and validation; the module's header records this")
     parser.flag("--check", "write nothing; fail if a module is out of date")
     parser.flag("--json", "print the results as JSON")
     _proof_options(parser)
