@@ -70,7 +70,7 @@ MAY_IMPORT = {
 
 LIBRARIES = {
     "lark": ("accordant.syntax",),
-    "z3": ("accordant.modelcheck", "accordant.prove"),
+    "z3": ("accordant.modelcheck", "accordant.prove", "accordant.translation"),
     "pysat": ("accordant.modelcheck", "accordant.prove", "accordant.inference"),
     "cryptography": ("accordant_runtime.host",),
     "redis": ("accordant_runtime.cluster",),

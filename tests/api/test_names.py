@@ -26,7 +26,9 @@ def test_every_public_name_exists_and_is_documented(package):
             assert issubclass(value, accordant.AccordantError)
 
 
-@pytest.mark.parametrize("name", ["verify", "infer", "explore", "build", "validate", "simulate", "check_trace"])
+@pytest.mark.parametrize(
+    "name", ["verify", "infer", "explore", "build", "validate", "simulate", "check_trace"]
+)
 def test_every_option_is_documented(name):
     row = next(line for line in REFERENCE.splitlines() if line.startswith(f"| `{name}("))
     options = set(inspect.signature(getattr(accordant, name)).parameters) - {"progress"}

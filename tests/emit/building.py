@@ -10,6 +10,7 @@ from typing import Any
 
 from accordant.check import checked
 from accordant.emit import emit
+from accordant.report.text.validation import statement
 
 from tests.compiling import ROOT, compile_spec, compile_text
 
@@ -37,7 +38,7 @@ def compiled(path: str) -> checked.Protocol:
 @cache
 def emitted(path: str) -> str:
     """Return the module for a spec of the house."""
-    return emit(compiled(path), spec_path=f"../{path}", proved=True)
+    return emit(compiled(path), spec_path=f"../{path}", proved=True, validation=statement(()))
 
 
 def loaded_text(text: str, name: str) -> Any:
