@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from typing import Final
 
 from accordant.model import system, term
 from accordant.translation import algebra, logic
+from accordant.translation.algebra import merge
 from accordant.translation.events import Event, Vocabulary
-from accordant.translation.logic import NO_NODE, NODE, Row, Substitution, Term, both
+from accordant.translation.logic import FALSE, NODE, Row, Substitution, Term, both
 from accordant.translation.schema import Undecidable
 from accordant.translation.semantics import Scope, Semantics
 from accordant.translation.source import Unsupported
@@ -71,8 +72,11 @@ class Handler:
         self._scope = dict(self._inputs(event))
         valid = self._bind()
         self.parameters = tuple(column for row in self._columns.values() for column in row)
+        # A guard says of `min` and `max` that they exist, which is so of all finite sets.
+        defining = [content.formula for content in action.contents]
+        self._extremes = [part for part in term.conjuncts(action.guard) if part in defining]
         guard = both(valid, self._condition(action.guard))
-        claims = (*(one.formula for one in action.assertions), action.assumption)
+        claims = (*(one.formula for one in action.assertions), action.assumption, *self._extremes)
         premises = []
         for claim in (part for formula in claims for part in term.conjuncts(formula)):
             with suppress(Undecidable):  # a premise less makes the obligation stronger
@@ -132,14 +136,16 @@ class Handler:
 
     def _condition(self, formula: term.Term, scope: Scope | None = None) -> Term:
         """Return the conjuncts of a condition that are the code's business."""
-        given = {*term.conjuncts(self.action.assumption), *term.conjuncts(self.action.sets)}
-        return logic.all_of(
-            self._semantics.formula(part, scope or self._scope)
-            for part in term.conjuncts(formula)
-            if part not in given
-            and not any(symbol.kind in _ENVIRONMENT for symbol in term.symbols_of(part))
-            and not any(map(self._is_of_link, term.free_variables(part)))
-        )
+        action, found = self.action, []
+        given = {*term.conjuncts(action.assumption), *term.conjuncts(action.sets)}
+        given.update(self._extremes)
+        naming = term.conjuncts(action.above)  # of values that exist, perhaps for a ghost
+        for part in term.conjuncts(formula):
+            happens = any(symbol.kind in _ENVIRONMENT for symbol in term.symbols_of(part))
+            if not (part in given or happens or any(map(self._is_of_link, term.free_variables(part)))):
+                with suppress(Undecidable) if part in naming else nullcontext():
+                    found.append(self._semantics.formula(part, scope or self._scope))
+        return logic.all_of(found)
 
     # --- effects -------------------------------------------------------------------------------
 
@@ -231,7 +237,7 @@ class Handler:
         single: list[Row] = []
         for name, condition, value in choices:
             own = self._row(pick, value)
-            if own is None or [c.sort for c in own] != [column.sort for column in row]:
+            if own is None:
                 continue
             before = latest.get(name, anything)
             latest[name] = tuple(
@@ -247,17 +253,18 @@ class Handler:
         return [*found, {}, *(dict(zip(row, own, strict=True)) for own in rows[likely:])]
 
     def _row(self, pick: system.Choice, value: Value) -> Row | None:
-        """Return the columns of a value as those of a pick; a blank node is its role's first."""
+        """Return the columns of a value as those of a pick, if it has these."""
+        schema, row = self._schema, list[Term]()
         try:
-            row = list(algebra.columns(value, algebra.type_of(value))[1])
-        except Unsupported:
+            columns = schema.columns(algebra.type_of(value), value)
+            for variable, column in zip(pick.variables, columns, strict=True):
+                type_ = schema.of_sort(variable.sort)
+                if len(columns) > 1 and isinstance(type_, AtomType) and type_.sort == NODE:
+                    column = merge(algebra.truth(column), column, schema.blank(type_))
+                fits, own = algebra.columns(column, type_)
+                if fits is FALSE:
+                    return None
+                row += own
+        except (Unsupported, ValueError):
             return None
-        position = 0
-        for variable in pick.variables:
-            type_ = self._schema.of_sort(variable.sort)
-            padded = len(pick.variables) > 1 and isinstance(type_, AtomType) and type_.sort == NODE
-            if padded and position < len(row) and (node := row[position]).sort == NODE:
-                blank = self._schema.first[variable.sort.name].term
-                row[position] = logic.ite(logic.equal(node, NO_NODE), blank, node)
-            position += len(self._columns[variable])
         return tuple(row)

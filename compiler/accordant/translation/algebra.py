@@ -37,7 +37,7 @@ from accordant.translation.logic import (
     ite,
     negate,
 )
-from accordant.translation.source import Unsupported
+from accordant.translation.source import Class, Unsupported
 from accordant.translation.types import (
     NO_TYPE,
     AtomType,
@@ -614,6 +614,8 @@ def items_of(value: Value) -> Items:
     match value:
         case Stream():
             return value.items
+        case Constant(value=Class(kind="enum", name=name, values=members)):
+            return tuple(Item(TRUE, Atom(logic.literal(i, TAG), name)) for i in range(len(members)))
         case Product(is_tuple=True):
             return tuple(Item(TRUE, part) for part in value.parts)
         case Sequence():

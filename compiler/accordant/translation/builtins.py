@@ -9,9 +9,9 @@ from typing import Final
 
 from accordant.translation import algebra, logic
 from accordant.translation.algebra import less, merge, truth
-from accordant.translation.logic import BOOL, FALSE, INT, NODE, OPAQUE, TRUE, ZERO, Term, negate
+from accordant.translation.logic import BOOL, FALSE, INT, NODE, OPAQUE, TRUE, ZERO, Row, Term, negate
 from accordant.translation.loops import Machine
-from accordant.translation.operations import integer, kept, put, set_of, tuple_of
+from accordant.translation.operations import integer, kept, operand, put, set_of, tuple_of
 from accordant.translation.source import Class, Unsupported
 from accordant.translation.values import (
     EMPTY_MAP,
@@ -33,8 +33,10 @@ from accordant.translation.values import (
     any_item,
     flattened,
     holds,
+    is_none,
     mutable_part,
     substituted,
+    without_none,
 )
 
 
@@ -125,10 +127,9 @@ def _call(machine: Machine, name: str, given: Arguments) -> Value:
         case "all", (value,):
             return Atom(negate(any_item(kept(machine, value), lambda one: negate(truth(one)))))
         case "sum", (value,):
-            parts = flattened(machine.items(value))
-            return Atom(logic.plus(*(logic.total(r, c, integer(one)) for r, c, one in parts)))
+            return Atom(logic.plus(*(_sum(machine, *part) for part in flattened(machine.items(value)))))
         case "range", (_,) | (_, _):
-            return _range(*((Atom(ZERO), *arguments)[-2:]))
+            return _range(*(operand(machine, end) for end in (Atom(ZERO), *arguments)[-2:]))
         case "frozenset" | "set", () | (_,):
             found = machine.each((*arguments, Product(()))[0], partial(set_of, machine))
             assert isinstance(found, Set)
@@ -160,6 +161,11 @@ def map_of(machine: Machine, value: Value = EMPTY_MAP) -> Map:
     shared = logic.both(content.condition, mutable_part(content.value))
     machine.fault(shared, "shares", "a copy of a `dict` shares its mutable values")
     return replace(content, mutable=False)
+
+
+def _sum(machine: Machine, row: Row, condition: Term, value: Value) -> Term:
+    machine.fault(logic.both(condition, is_none(value)), "raises", "it raises TypeError")
+    return logic.total(row, condition, integer(without_none(value)))
 
 
 def _length(machine: Machine, value: Value) -> Term:
@@ -229,7 +235,7 @@ def _extreme(
         return less(other, one) if name == "max" else less(one, other)
 
     if len(arguments) > 1 and not keywords:
-        values = map(machine.snapshot, arguments)
+        values = (operand(machine, argument) for argument in arguments)
         return reduce(lambda best, other: merge(beats(other, best), other, best), values)
     if len(arguments) > 1:
         raise Unsupported(f"`{name}` of several values with a keyword")
@@ -242,7 +248,7 @@ def _extreme(
                 element = call(Arguments.of(element))
             case found if found is not None:
                 machine.fail("TypeError: the key is not callable")
-        machine.update(keys, "append", Stream((Item(TRUE, machine.immutable(element)),)))
+        machine.update(keys, "append", Stream((Item(TRUE, operand(machine, element)),)))
 
     def best() -> Value:
         match machine.items(keys):

@@ -144,7 +144,7 @@ class Trial:
             return self._objects.real(value)
 
         whole = self._of.semantics.constant(constant)
-        if constant.arity > 1:
+        if constant.arity and depth_of(constant.type) > 1:
             return Total(lambda keys: at(whole, constant.type, keys))
         return at(whole, constant.type, ())
 

@@ -439,7 +439,7 @@ class Interpreter(Machine):
             case ast.UnaryOp(op=ast.Not(), operand=operand):
                 return Atom(negate(self.test(operand)))
             case ast.UnaryOp(op=ast.USub(), operand=operand):
-                return Atom(logic.minus(ZERO, operations.integer(self.value(operand))))
+                return Atom(logic.minus(ZERO, operations.integer(operations.operand(self, self.value(operand)))))
             case ast.BinOp(left=left, op=operator, right=right):
                 a, b = self.value(left), self.value(right)
                 binary = partial(operations.binary, self, operator)

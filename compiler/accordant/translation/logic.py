@@ -368,7 +368,21 @@ def exists(variables: Iterable[Term], body: Term) -> Term:
     if cases := _cases(bound, inside):
         instances = (_at(bound, case, inside) for case in cases)
         return both(outside, any_of(exists(rest, *instance) for rest, instance in instances))
+    for part in conjuncts(inside):
+        if _determines(part, bound):  # as in `x in {f(y) for y in s}`: quantify over `y` instead
+            rest = all_of(other for other in conjuncts(inside) if other is not part)
+            if part.op == "or":
+                return both(outside, any_of(exists(bound, both(one, rest)) for one in part.args))
+            row, (inner,) = opened(part)
+            return both(outside, exists((*bound, *row), both(inner, rest)))
     return both(outside, bind("exists", BOOL, bound, (inside,)))
+
+
+def _determines(formula: Term, variables: Sequence[Term]) -> bool:
+    """Whether an `exists`, or one in a disjunction, has an equation for one of the variables."""
+    if formula.op == "or":
+        return any(_determines(operand, variables) for operand in formula.args)
+    return formula.op == "exists" and any(solve(one, formula.args[0]) for one in variables)
 
 
 def forall(variables: Iterable[Term], body: Term) -> Term:

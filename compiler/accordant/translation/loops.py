@@ -22,11 +22,13 @@ from accordant.translation.values import (
     Item,
     Items,
     Loop,
+    Product,
     Reference,
     Stream,
     Value,
     View,
     cases,
+    flattened,
     guarded,
     opened,
     substituted,
@@ -181,7 +183,11 @@ class Machine(Heap):
             ]
             for cell in {**first.appended, **second.appended}:
                 expected = substituted_items(first.appended.get(cell, ()), names)
-                same.append(_alike(second.appended.get(cell, ()), expected))
+                own = second.appended.get(cell, ())
+                if getattr(self.heap[cell], "journal", False):
+                    same.append(_alike_writes(own, expected, first, cell, done[number]))
+                else:
+                    same.append(_alike(own, expected))
             wrong = both(loop.condition, new, negate(logic.all_of(same)))
             self.fault(wrong, "unsupported", "the iterations of a loop depend on each other")
 
@@ -227,6 +233,43 @@ def _alike(one: Items, other: Items) -> Term:
         agree = both(logic.equal(a.condition, b.condition), logic.implies(a.condition, same))
         found.append(logic.forall(variables, agree))
     return logic.all_of(found)
+
+
+def _alike_writes(real: Items, expected: Items, run: _Iteration, cell: int, done: Term) -> Term:
+    """Return that a run noted the expected writes, except for those that were noted before.
+
+    Only one statement may write such a place. All its writes there are equal, or the check of
+    durable writes fails; so leaving out a repetition changes nothing.
+    """
+    every = (replace(run.loop, items=run.appended.get(cell, ())),)
+    earlier = list(flattened((replace(every[0], condition=done),)))
+    pairs, found = (list(flattened(real)), list(flattened(expected))), []
+    if not len(pairs[0]) == len(pairs[1]) == len(earlier):
+        return FALSE
+    for number, ((own, there, write), (row, due, wanted)) in enumerate(zip(*pairs, strict=True)):
+        if [variable.sort for variable in own] != [variable.sort for variable in row]:
+            return FALSE
+        names = dict(zip(own, row, strict=True))
+        there, write = logic.substitute(there, names), substituted(write, names)
+        variables, condition, before = earlier[number]
+        repeats = logic.exists(variables, both(condition, algebra.equal(before, wanted, exact=True)))
+        rivals = (
+            logic.exists(variables, both(condition, _same_place(other, wanted)))
+            for index, (variables, condition, other) in enumerate(flattened(every))
+            if index != number
+        )
+        needless = both(repeats, negate(logic.any_of(rivals)))
+        right = both(due, algebra.equal(write, wanted, exact=True))
+        found.append(logic.forall(row, logic.ite(there, right, logic.implies(due, needless))))
+    return logic.all_of(found)
+
+
+def _same_place(one: Value, other: Value) -> Term:
+    """Return that two writes have the same variable and keys."""
+    assert isinstance(one, Product)
+    assert isinstance(other, Product)
+    variable = algebra.equal(one.parts[0], other.parts[0])
+    return variable if variable is FALSE else algebra.equal(one.parts[1], other.parts[1])
 
 
 def _same_range(one: Loop, other: Loop) -> bool:

@@ -34,7 +34,7 @@ from accordant.translation.values import (
     is_none,
     without_none,
 )
-from accordant.translation.world import Variable, abstract, entry_type
+from accordant.translation.world import Variable, abstract, depth_of, entry_type
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,9 +220,11 @@ def _applied(function: Variable, key: Value) -> Value:
     value = abstract(
         function.value, function.type, algebra.default(entry_type(function.type)) or NOTHING
     )
-    if function.arity > 1 and not (isinstance(key, Product) and len(key.parts) == function.arity):
+    depth = depth_of(function.type)
+    arguments = key.parts if depth > 1 and isinstance(key, Product) else (key,)
+    if len(arguments) != depth:
         raise Unsupported("a shared function is applied to another number of arguments")
-    for argument in key.parts if function.arity > 1 and isinstance(key, Product) else (key,):
+    for argument in arguments:
         assert isinstance(value, Map)
         value = algebra.entry(value, argument)
     return value

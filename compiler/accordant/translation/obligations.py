@@ -26,6 +26,7 @@ from accordant.translation.values import (
     Value,
     any_item,
     cases,
+    frozen,
     guarded,
     is_none,
 )
@@ -66,7 +67,8 @@ class Obligations:
                 )
 
     def _variable(self, name: str, value: Value, expected: Value) -> Iterator[tuple[str, Term]]:
-        type_ = self._semantics.world.variables[name].type
+        variable = self._semantics.world.variables[name]
+        type_, value = variable.type, frozen(value) if variable.kind == "const" else value
         absent = self._semantics.absent.get(name) or algebra.default(entry_type(type_)) or NOTHING
         same = algebra.equal(abstract(value, type_, absent), expected, exact=True)
         yield f"`{name}`", both(within(value, type_), same)

@@ -35,6 +35,7 @@ from accordant.translation.values import (
     is_none,
     kind_of,
     opened,
+    without_none,
 )
 
 
@@ -60,6 +61,16 @@ def integer(value: Value) -> Term:
     if isinstance(value, Atom) and value.term.sort == INT:
         return value.term
     raise Unsupported("a value that is no integer is used as one")
+
+
+def operand(machine: Machine, value: Value) -> Value:
+    """Return a value that is computed with or ordered, so that no part of it may be `None`."""
+    value = machine.snapshot(machine.narrowed(value))
+    machine.need(negate(is_none(value)), "TypeError")
+    value = without_none(value)
+    if isinstance(value, Product) and value.is_tuple:
+        return Product(tuple(operand(machine, part) for part in value.parts), value.class_)
+    return value
 
 
 def held(machine: Machine, content: Value) -> Value:
@@ -148,13 +159,7 @@ def compare(machine: Machine, operator: ast.cmpop, left: Value, right: Value) ->
     elif isinstance(operator, ast.In | ast.NotIn):
         found = algebra.truth(machine.each(right, lambda b: Atom(_member(machine, left, b))))
     else:
-
-        def order(a: Value, b: Value) -> Value:
-            return Atom(_ordered(operator, machine.snapshot(a), machine.snapshot(b)))
-
-        found = algebra.truth(
-            machine.each(left, lambda a: machine.each(right, lambda b: order(a, b)))
-        )
+        found = _ordered(operator, operand(machine, left), operand(machine, right))
     return negate(found) if isinstance(operator, ast.IsNot | ast.NotEq | ast.NotIn) else found
 
 
@@ -233,8 +238,8 @@ def _from_front(machine: Machine, index: Term, items: Sequence) -> Term:
 def sliced(machine: Machine, subject: Value, start: Value | None, stop: Value | None) -> Value:
     """Return `subject[start:stop]`."""
     items = as_sequence(machine.snapshot(subject))
-    low = ZERO if start is None else _from_front(machine, integer(start), items)
-    high = items.length if stop is None else _from_front(machine, integer(stop), items)
+    low = ZERO if start is None else _from_front(machine, integer(operand(machine, start)), items)
+    high = items.length if stop is None else _from_front(machine, integer(operand(machine, stop)), items)
     return held(machine, replace(algebra.sliced(items, low, high), mutable=items.mutable))
 
 

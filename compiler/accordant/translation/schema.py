@@ -121,7 +121,7 @@ class Schema:
     def of_sort(self, sort: term.Sort) -> Type:
         """Return the type of one column of the model."""
         if sort not in self._sorts:
-            if sort not in self.shapes.sorts:
+            if sort not in self.shapes.sorts or sort == self.model.positions:
                 raise Undecidable(f"the sort `{sort}` has no Python values")
             self._sorts[sort] = self._declare(self.shapes.sorts[sort])
         return self._sorts[sort]
@@ -202,7 +202,7 @@ class Schema:
                 return MapType(type_.key, value, "constant" if constant else "variable")
             return SetType(type_.element, not constant) if isinstance(type_, SetType) else type_
 
-        return kept(self.of(variable.type), -1 if variable.role else variable.arity)
+        return kept(self.of(variable.type), -1 if variable.role or variable.arity else 0)
 
     # --- the model's columns -------------------------------------------------------------------
 

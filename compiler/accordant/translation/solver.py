@@ -40,11 +40,14 @@ _OPERATORS: Final = ("not", "and", "or", "ite", "=", "<=")
 
 @dataclass(frozen=True, slots=True)
 class Effort:
-    """`counted`: up to which number a count is related to the existence of distinct rows."""
+    """`counted`: up to which number a count is related to the existence of distinct rows.
+
+    `instances`: whether quantifiers are instantiated with the choices beforehand.
+    """
 
     budget: int
     counted: int = 1
-    seed: int = 0
+    instances: bool = False
 
 
 def _axiom(application: Term) -> Term:
@@ -78,7 +81,7 @@ class Query:
     def check(self, seconds: float | None = None) -> Literal["sat", "unsat", "unknown"]:
         """Run the solver."""
         solver = z3.SimpleSolver(ctx=z3.Context())
-        solver.set("rlimit", self._effort.budget, "random_seed", self._effort.seed)
+        solver.set("rlimit", self._effort.budget)
         if seconds is not None:
             solver.set("timeout", max(1, min(int(seconds * 1000), 2**31)))
         solver.from_string(self.text)
@@ -166,6 +169,8 @@ class Query:
             return self._names.setdefault(term, f"b{len(self._names)}")
         if op == "var":
             return self._declare(term, (), term.sort)
+        if op in ("exists", "choice") and self._effort.instances and not _bound_in(term):
+            self._instantiate(term)
         if op == "exists":
             return f"(exists ({self._declarations(term.data[0])}) {self._text(term.args[0])})"
         if op in BINDERS:
@@ -218,6 +223,20 @@ class Query:
                 axiom = implies(same, logic.equal(one, other))
                 if self._spend():
                     self._add(logic.forall((one, other), axiom) if _bound_in(term) else axiom)
+
+    def _instantiate(self, term: Term) -> None:
+        """State that each choice is a candidate for each `exists` over the same sorts."""
+        if term.data[1] or self._generation > _GENERATIONS + 1:
+            return  # a row is met by its first column
+        sorts = tuple(variable.sort for variable in term.data[0])
+        self._comparable.setdefault((term.op, sorts), []).append(term)
+        is_choice = term.op == "choice"
+        for other in self._comparable.get(("exists" if is_choice else "choice", sorts), ()):
+            choice, formula = (term, other) if is_choice else (other, term)
+            variables, (condition, extra) = logic.opened(choice)
+            row = (choice, *tuple(logic.choose(variables, condition, extra).values())[1:])
+            if self._spend():
+                self._add(implies(logic.opened(formula, row)[1][0], formula))
 
     def _spend(self) -> bool:
         self._pairs += 1
@@ -272,11 +291,9 @@ class Query:
         sorts = tuple(variable.sort for variable in bound)
         row = [logic.apply(Symbol("differs", sorts, v.sort), *bound) for v in one.data[0]]
         (condition, value), (also, theirs) = (logic.opened(term, row)[1] for term in (one, other))
-        same_values = logic.equal(value, theirs)
-        same = both(
-            logic.equal(condition, also),
-            same_values if one.op == "nth" else implies(condition, same_values),
-        )
+        same = both(logic.equal(condition, also), logic.equal(value, theirs))
+        if one.op == "sum" and (value is not ONE or theirs is not ONE):
+            same = logic.equal(logic.ite(condition, value, ZERO), logic.ite(also, theirs, ZERO))
         patterns = (term for term in (one, other) if _bound_in(term))
         self._add(implies(same, logic.equal(one, other)), *patterns)
 

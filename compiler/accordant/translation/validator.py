@@ -37,7 +37,7 @@ from accordant.translation.source import Source, Unsupported
 from accordant.translation.witness import Input, small_inputs
 from accordant.translation.world import World
 
-_EFFORTS: Final = (Effort(1_000_000), Effort(4_000_000, counted=4, seed=1))
+_EFFORTS: Final = (Effort(1_000_000), Effort(2_000_000, instances=True), Effort(4_000_000, counted=4))
 _SEARCHED: Final = 4
 """For how many open goals of one part a concrete difference is sought."""
 _STACK: Final = 20_000
@@ -150,7 +150,7 @@ class _Role:
         self._assume()
 
     def _assume(self) -> None:
-        """Add what the spec assumes of constants, and what holds of quorums."""
+        """Add what the spec assumes of constants, and check that thresholds are monotone."""
         world, model = self._world, self._world.schema.model
         for axiom in model.axioms:
             if axiom.origin == "assumption":
@@ -163,12 +163,8 @@ class _Role:
             sizes = both(*map(logic.at_most, (ZERO, small, large), (small, large, most)))
             holds = partial(world.holds, quorum.threshold, totals=totals)
             monotone = logic.implies(both(sizes, holds(small)), holds(large))
-            if not self._proves(
-                both(self._facts, negate(both(monotone, holds(most) if of_nodes else TRUE)))
-            ):
-                raise Undecidable(
-                    f"the spec's facts about the quorum `{quorum.name}` are not proved"
-                )
+            if not self._proves(both(self._facts, negate(monotone))):
+                raise Undecidable(f"a superset of a quorum `{quorum.name}` may be no quorum")
 
     def checks(self) -> Iterator[Check]:
         """Yield the verdicts."""
