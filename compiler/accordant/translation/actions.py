@@ -142,7 +142,9 @@ class Handler:
         naming = term.conjuncts(action.above)  # of values that exist, perhaps for a ghost
         for part in term.conjuncts(formula):
             happens = any(symbol.kind in _ENVIRONMENT for symbol in term.symbols_of(part))
-            if not (part in given or happens or any(map(self._is_of_link, term.free_variables(part)))):
+            if not (
+                part in given or happens or any(map(self._is_of_link, term.free_variables(part)))
+            ):
                 with suppress(Undecidable) if part in naming else nullcontext():
                     found.append(self._semantics.formula(part, scope or self._scope))
         return logic.all_of(found)

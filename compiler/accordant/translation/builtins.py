@@ -9,7 +9,18 @@ from typing import Final
 
 from accordant.translation import algebra, logic
 from accordant.translation.algebra import less, merge, truth
-from accordant.translation.logic import BOOL, FALSE, INT, NODE, OPAQUE, TRUE, ZERO, Row, Term, negate
+from accordant.translation.logic import (
+    BOOL,
+    FALSE,
+    INT,
+    NODE,
+    OPAQUE,
+    TRUE,
+    ZERO,
+    Row,
+    Term,
+    negate,
+)
 from accordant.translation.loops import Machine
 from accordant.translation.operations import integer, kept, operand, put, set_of, tuple_of
 from accordant.translation.source import Class, Unsupported
@@ -127,7 +138,9 @@ def _call(machine: Machine, name: str, given: Arguments) -> Value:
         case "all", (value,):
             return Atom(negate(any_item(kept(machine, value), lambda one: negate(truth(one)))))
         case "sum", (value,):
-            return Atom(logic.plus(*(_sum(machine, *part) for part in flattened(machine.items(value)))))
+            return Atom(
+                logic.plus(*(_sum(machine, *part) for part in flattened(machine.items(value))))
+            )
         case "range", (_,) | (_, _):
             return _range(*(operand(machine, end) for end in (Atom(ZERO), *arguments)[-2:]))
         case "frozenset" | "set", () | (_,):

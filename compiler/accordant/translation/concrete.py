@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import builtins
 import dataclasses
 import enum
@@ -14,7 +15,7 @@ from typing import Any, Final, NoReturn
 from accordant.translation import algebra
 from accordant.translation.builtins import NAMES
 from accordant.translation.logic import BOOL, INT, NODE, OPAQUE, literal
-from accordant.translation.source import IMPORTS, Source
+from accordant.translation.source import IMPORTS, Source, Unsupported
 from accordant.translation.types import AtomType, ProductType, Type
 from accordant.translation.values import (
     Atom,
@@ -53,8 +54,11 @@ def _import(name: str, *arguments: Any) -> ModuleType:
     return builtins.__import__(name, *arguments) if name in IMPORTS else _refuse()
 
 
-def load(code: CodeType) -> ModuleType:
-    """Import a module, without the built-in functions that do I/O."""
+def load(code: CodeType, source: Source) -> ModuleType:
+    """Import a module, without the built-in functions that do I/O, and evaluate its casts.
+
+    `Source` has seen to it that this only defines things. Raises `Unsupported` if it fails.
+    """
     module = ModuleType("module_under_validation")
     allowed = {
         name: value if name in _BUILT_IN or name[0].isupper() else _refuse
@@ -63,8 +67,11 @@ def load(code: CodeType) -> ModuleType:
     vars(module)["__builtins__"] = {**allowed, "__import__": _import}
     sys.modules[module.__name__] = module  # where `dataclass` looks for names
     try:
-        with bounded():
-            exec(code, vars(module))
+        exec(code, vars(module))
+        for type_ in source.casts():
+            eval(compile(ast.Expression(type_), "<cast>", "eval"), vars(module))
+    except (Exception, Refused) as error:  # whatever it is, it is the code's behaviour
+        raise Unsupported(f"its import or a `cast` raises {error!r}") from None
     finally:
         del sys.modules[module.__name__]
     return module

@@ -9,8 +9,8 @@ from __future__ import annotations
 import itertools
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import cached_property, partial
-from types import CodeType, ModuleType
+from functools import partial
+from types import ModuleType
 from typing import Any, Final
 
 from accordant.translation import algebra, logic
@@ -21,7 +21,6 @@ from accordant.translation.concrete import (
     Total,
     bounded,
     held,
-    load,
     shown,
     within,
 )
@@ -47,19 +46,14 @@ class Confirmation:
 
     def __init__(
         self,
-        code: CodeType,
+        module: ModuleType,
         semantics: Semantics,
         vocabulary: Vocabulary,
         durability: Durability,
         node: Node,
     ) -> None:
-        self.code, self.semantics, self.vocabulary = code, semantics, vocabulary
+        self.module, self.semantics, self.vocabulary = module, semantics, vocabulary
         self.durability, self.node = durability, node
-
-    @cached_property
-    def module(self) -> ModuleType:
-        """The loaded module."""
-        return load(self.code)
 
     def step(
         self, event: Event, handlers: Sequence[Handler], direct: bool, given: Input
@@ -103,7 +97,7 @@ class Trial:
 
     def __init__(self, of: Confirmation, given: Input) -> None:
         self._of, self._given, self._world = of, given, of.semantics.world
-        self._module = _prepared(lambda: of.module)
+        self._module = of.module
         self._objects = objects = Objects(given, self._module, self._world.schema.source)
         self._id = objects.real(self._world.id)
         self._cluster = self._make_cluster()

@@ -76,13 +76,14 @@ class Heap(Paths):
 
     def resolved(self, reference: Reference) -> Reference:
         """Return where an object is now, which may have been given to an owner."""
-        while isinstance(moved := self.heap[reference.cell], Reference):
-            reference = Reference(moved.cell, moved.path + reference.path, moved.age)
-        if isinstance(moved, Choice) and any(isinstance(c, Reference) for _, c in moved.cases):
-            raise Unsupported("an object is used after only some paths have stored it")
         for change in self._overwrites[reference.age :] if reference.path else ():
             detached = both(change.condition, _replaces(change, reference))
             self.fault(detached, "unsupported", "an object is used after it was replaced")
+        moved = self.heap[reference.cell]
+        if isinstance(moved, Reference):
+            return self.resolved(Reference(moved.cell, moved.path + reference.path, moved.age))
+        if isinstance(moved, Choice) and any(isinstance(c, Reference) for _, c in moved.cases):
+            raise Unsupported("an object is used after only some paths have stored it")
         return reference
 
     def content(self, reference: Reference) -> Value:
@@ -126,6 +127,10 @@ class Heap(Paths):
         value = self.narrowed(value)
         self.fault(mutable_part(value), "shares", "a mutable object is put into another value")
         return self.snapshot(value)
+
+    def copied(self, value: Value) -> Value:
+        """Return the content of a collection whose elements go into another."""
+        return self.content(value) if isinstance(value, Reference) else self.immutable(value)
 
     def key(self, value: Value) -> Value:
         """Return a value that is hashed."""

@@ -6,7 +6,7 @@ import ast
 import builtins as python
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import lru_cache, partial
 from typing import Final
 
 from accordant.translation import algebra, builtins, logic, operations
@@ -16,7 +16,14 @@ from accordant.translation.logic import FALSE, NO_NODE, TAG, TRUE, ZERO, Term, n
 from accordant.translation.loops import Machine
 from accordant.translation.operations import Table
 from accordant.translation.paths import Outcome, PathEnded
-from accordant.translation.source import Class, Source, Unsupported, outside
+from accordant.translation.source import (
+    Class,
+    Source,
+    Unsupported,
+    check_function,
+    is_type,
+    outside,
+)
 from accordant.translation.values import (
     EMPTY_MAP,
     NONE,
@@ -96,11 +103,10 @@ class Interpreter(Machine):
         if len(self._frames) > _DEPTH:
             raise outside(function, "recursion")
         signature = function.args
+        if function.decorator_list and function is self.source.functions.get(function.name):
+            raise outside(function)  # it holds an earlier version
         if signature.posonlyargs or signature.kwarg or (signature.vararg and signature.args):
             raise outside(function)
-        for node in ast.walk(function):
-            if isinstance(node, ast.Yield | ast.YieldFrom | ast.Global | ast.Nonlocal):
-                raise outside(node)  # these change the function even where they are not reached
         defaults = [None] * (len(signature.args) - len(signature.defaults)) + [*signature.defaults]
         named = {a.arg: d for a, d in zip(signature.kwonlyargs, signature.kw_defaults, strict=True)}
         if signature.vararg is not None and not own:
@@ -113,7 +119,7 @@ class Interpreter(Machine):
                 parameters, named, Arguments.of(*own, *given.positional, **given.keywords)
             )
         condition, variables, line, before = self.condition, self.variables, self.line, self.heap
-        frame = _Frame(frozenset((*bound, *_assigned(function.body))))
+        frame = _Frame(frozenset((*bound, *_locals(function))))
 
         def body() -> None:
             self.variables = bound
@@ -268,7 +274,9 @@ class Interpreter(Machine):
 
     def _statement(self, node: ast.stmt) -> None:
         match node:
-            case ast.Pass() | ast.Expr(value=ast.Constant()) | ast.AnnAssign(value=None):
+            case ast.Pass() | ast.Expr(value=ast.Constant()):
+                pass
+            case ast.AnnAssign(target=ast.Name(), value=None):
                 pass
             case ast.Expr(value=value):
                 self.value(value)
@@ -439,20 +447,17 @@ class Interpreter(Machine):
             case ast.UnaryOp(op=ast.Not(), operand=operand):
                 return Atom(negate(self.test(operand)))
             case ast.UnaryOp(op=ast.USub(), operand=operand):
-                return Atom(logic.minus(ZERO, operations.integer(operations.operand(self, self.value(operand)))))
+                return Atom(
+                    logic.minus(
+                        ZERO, operations.integer(operations.operand(self, self.value(operand)))
+                    )
+                )
             case ast.BinOp(left=left, op=operator, right=right):
                 a, b = self.value(left), self.value(right)
                 binary = partial(operations.binary, self, operator)
                 return self.each(a, lambda one: self.each(b, partial(binary, one)))
             case ast.Compare(left=left, ops=operators, comparators=others):
                 return self._compare(self.value(left), operators, others)
-            case ast.Lambda(args=ast.arguments(args=[parameter]) as signature, body=body) if (
-                ast.unparse(signature) == parameter.arg and not _assigned((body,))
-            ):
-                frame = self._frames[-1]
-                return Constant(
-                    Routine("lambda", partial(self._lambda, frame, parameter.arg, body))
-                )
             case ast.Tuple() | ast.List() | ast.Set() | ast.Dict():
                 return self._display(node)
             case ast.ListComp() | ast.SetComp() | ast.DictComp():
@@ -467,10 +472,17 @@ class Interpreter(Machine):
         rest = partial(self._compare, right, operators[1:], others[1:])
         return self.branch(holds, rest, lambda: truth_value(False))
 
-    def _lambda(self, frame: _Frame, name: str, body: ast.expr, given: Arguments) -> Value:
-        if frame is not self._frames[-1] or len(given.positional) != 1 or given.keywords:
-            raise outside(body, "a `lambda` that is not the key of `min` or `max`")
-        return self._scoped({name: given.positional[0]}, partial(self.value, body))
+    def _key(self, node: ast.expr) -> Value:
+        """Evaluate the key of `min` or `max`, the only place for a `lambda`."""
+        if not isinstance(node, ast.Lambda):
+            return self.value(node)
+        name = ast.unparse(node.args)
+        if not name.isidentifier() or _assigned((node.body,)):
+            raise outside(node)
+        body = partial(self.value, node.body)
+        return Constant(
+            Routine("lambda", lambda one: self._scoped({name: one.positional[0]}, body))
+        )
 
     def _scoped(self, names: Mapping[str, Value], run: Callable[[], Value]) -> Value:
         """Evaluate something with names that hide the function's own."""
@@ -482,26 +494,40 @@ class Interpreter(Machine):
 
     def _call(self, node: ast.Call) -> Value:
         name = self.source.qualified(node.func) if self._is_global(node.func) else ""
+        start, cells, lazy = len(self.changes), set(self.heap), False
         match name, node.args:
             case "typing.cast", [type_, value] if not node.keywords:
-                for part in ast.walk(type_):
-                    known = getattr(part, "id", "") in self.source.names | vars(python).keys()
-                    if not isinstance(part, _TYPE) or (isinstance(part, ast.Name) and not known):
-                        raise outside(type_)
-                return self.value(value)
-            case _, [ast.GeneratorExp() as generator] if name in builtins.CONSUMERS:
+                names = (part for part in ast.walk(type_) if isinstance(part, ast.Name))
+                if not is_type(type_) or not all(map(self._is_global, names)):
+                    raise outside(type_)
+                return self.value(value)  # `concrete.load` evaluates the type
+            case "isinstance", [value, classes]:
+                given = Arguments.of(self.value(value), self._classes(classes))
                 callee = self.value(node.func)
+            case _, [ast.GeneratorExp() as generator] if name in builtins.CONSUMERS:
+                callee, lazy = self.value(node.func), True
                 given = Arguments.of(self._comprehension(generator, name in ("all", "any")))
             case _:
                 callee = self.value(node.func)
                 given = self._arguments(node.args)
+        evaluate = self._key if name in ("min", "max") else self.value
         for keyword in node.keywords:
-            if keyword.arg is None:
+            if keyword.arg is None or (lazy and _assigned((keyword.value,))):
                 raise outside(node)
-            given = replace(
-                given, keywords={**given.keywords, keyword.arg: self.value(keyword.value)}
-            )
-        return self.each(callee, lambda one: self.call(one, given))
+            own = (evaluate if keyword.arg == "key" else self.value)(keyword.value)
+            given = replace(given, keywords={**given.keywords, keyword.arg: own})
+        found = self.each(callee, lambda one: self.call(one, given))
+        if lazy or "key" in given.keywords:  # Python runs these at other times, or less often
+            for change in self.changes[start:]:
+                fills_cache = change.path and str(change.path[-1]).rstrip("_").endswith("_whole")
+                if change.cell in cells and not fills_cache:
+                    raise Unsupported("a generator or a key changes an object")
+        return found
+
+    def _classes(self, node: ast.expr) -> Value:
+        if isinstance(node, ast.BinOp) and isinstance(node.op, ast.BitOr):
+            return Product((self._classes(node.left), self._classes(node.right)))
+        return self.value(node)
 
     def _arguments(self, nodes: list[ast.expr]) -> Arguments:
         items, journal = list[Item | Loop](), False
@@ -599,9 +625,10 @@ class Interpreter(Machine):
         return result
 
 
-_TYPE: Final = (
-    *(ast.Name, ast.Constant, ast.Subscript, ast.Tuple, ast.BinOp, ast.BitOr, ast.expr_context),
-)
+@lru_cache(maxsize=1024)
+def _locals(function: ast.FunctionDef) -> list[str]:
+    check_function(function)
+    return _assigned(function.body)
 
 
 def _literal(node: ast.expr, value: object) -> Value:

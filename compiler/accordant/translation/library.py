@@ -105,6 +105,7 @@ class Library:
         match "" if given.keywords else name, given.positional:
             case "_check_opaque", (value, _):
                 machine.need(negate(logic.either(is_none(value), mutable_part(value))), "TypeError")
+                algebra.type_of(machine.snapshot(value))  # raises for a class, a table and the like
                 return NONE
             case "_FrozenMap", (() | (_,)) as arguments:
                 return map_of(machine, *arguments)

@@ -252,7 +252,9 @@ def _alike_writes(real: Items, expected: Items, run: _Iteration, cell: int, done
         names = dict(zip(own, row, strict=True))
         there, write = logic.substitute(there, names), substituted(write, names)
         variables, condition, before = earlier[number]
-        repeats = logic.exists(variables, both(condition, algebra.equal(before, wanted, exact=True)))
+        repeats = logic.exists(
+            variables, both(condition, algebra.equal(before, wanted, exact=True))
+        )
         rivals = (
             logic.exists(variables, both(condition, _same_place(other, wanted)))
             for index, (variables, condition, other) in enumerate(flattened(every))

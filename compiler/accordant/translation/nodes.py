@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
@@ -76,6 +77,18 @@ class Node:
         if len(set(slots)) < len(slots) or not set(slots) <= set(self.class_.slots):
             raise Unsupported(f"the variables of `{self.class_.name}` do not have their own slots")
         self._cluster = self._make_cluster()
+        for name in ("__init__", "step", *WRAPPERS):
+            self._check_default(self.class_.methods.get(name), name == "__init__")
+
+    def _check_default(self, method: ast.FunctionDef | None, constructor: bool) -> None:
+        """Check that a driver may leave out the stored writes or the answers, if it has none."""
+        if method is None:
+            return
+        defaults = [self._source.constants.get(ast.unparse(d), d) for d in method.args.defaults]
+        if list(map(ast.unparse, defaults)) != ["()" if constructor else "{}"]:
+            raise Unsupported(
+                f"the defaults of `{method.name}` are not what drivers expect", method
+            )
 
     def slots(self, name: str) -> tuple[str, ...]:
         """Return the slot of a variable, or those of a list and its cache."""
@@ -130,6 +143,12 @@ class Node:
             return self._result(interpreter, node, pristine, NONE)
 
         return self._attempt(run)
+
+    def rebuilt(self, value: Value) -> Run:
+        """Run the constructor of a record's class on its fields."""
+        assert isinstance(value, Product)
+        class_, given = Constant(value.class_), Arguments.of(*value.parts)
+        return self._attempt(lambda one: Run((), one.snapshot(one.call(class_, given)), {}, TRUE))
 
     def step(self, event: Event, direct: bool = False) -> Run:
         """Run `step`, or if `direct` the method for the event."""

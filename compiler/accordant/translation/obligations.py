@@ -57,6 +57,11 @@ class Obligations:
         """Return the goals for a constructor, given the abstract variables that it has to give."""
         return [*_faults(run), *self._variables(run, expected)]
 
+    def kept(self, run: Run, value: Value) -> list[Goal]:
+        """Return the goals for a constructor that is given the fields of a value."""
+        same = partial(algebra.equal, run.result, value, exact=True)
+        return [*_faults(run), *_guarded("a record", lambda: iter([("a record's fields", same())]))]
+
     def _variables(self, run: Run, expected: Mapping[str, Value]) -> Iterator[Goal]:
         yield Goal("the rest of the node", run.intact)
         for name, variable in self._semantics.world.variables.items():

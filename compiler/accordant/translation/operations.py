@@ -105,14 +105,10 @@ def singleton(machine: Machine, value: Value) -> Set:
 
 def binary(machine: Machine, operator: ast.operator, left: Value, right: Value) -> Value:
     """Return the result of an arithmetic, set or list operator."""
-    left, right = machine.snapshot(left), machine.snapshot(right)
+    left, right = machine.copied(left), machine.copied(right)
     match left, right:
         case Set(), Set() if type(operator) in _SET_OPERATORS:
             return held(machine, algebra.combined(left, right, _SET_OPERATORS[type(operator)]))
-        case Constant(), Constant() if isinstance(operator, ast.BitOr):
-            return Product((left, right))  # of classes, for `isinstance`
-        case Product(parts=(Constant(), *_)), Constant() if isinstance(operator, ast.BitOr):
-            return Product((*left.parts, right))
         case Atom(), Atom():
             return Atom(_arithmetic(operator, integer(left), integer(right)))
     if not isinstance(operator, ast.Add) or _list_kind(left) != _list_kind(right):
@@ -237,9 +233,13 @@ def _from_front(machine: Machine, index: Term, items: Sequence) -> Term:
 
 def sliced(machine: Machine, subject: Value, start: Value | None, stop: Value | None) -> Value:
     """Return `subject[start:stop]`."""
-    items = as_sequence(machine.snapshot(subject))
+    items = as_sequence(machine.copied(subject))
     low = ZERO if start is None else _from_front(machine, integer(operand(machine, start)), items)
-    high = items.length if stop is None else _from_front(machine, integer(operand(machine, stop)), items)
+    high = (
+        items.length
+        if stop is None
+        else _from_front(machine, integer(operand(machine, stop)), items)
+    )
     return held(machine, replace(algebra.sliced(items, low, high), mutable=items.mutable))
 
 
@@ -338,7 +338,7 @@ def _mutate(
             machine.store(target, key, value, "default")
             return machine.part(target, key)
         case Map(), "pop", (key, value):
-            found = machine.snapshot(method(machine, target, "get", arguments))
+            found = machine.each(method(machine, target, "get", arguments), machine.copied)
             machine.update(target, "discard", singleton(machine, key))
             return machine.each(found, lambda one: View((), _not_iterable) if _owned(one) else one)
         case Sequence() | Stream(journal=False), "append", (element,):

@@ -26,6 +26,12 @@ LIBRARY: Final = {
 }
 """The routines that are modelled by their contracts, each with the fingerprints of its texts."""
 
+_NOTE: Final = "b897d6b5980e1933"
+"""That of `note`. The contract of `_DurableLists` holds only with it."""
+
+_TYPE: Final = (
+    *(ast.Name, ast.Constant, ast.Subscript, ast.Tuple, ast.BinOp, ast.BitOr, ast.expr_context),
+)
 IMPORTS: Final = ("__future__", "collections.abc", "dataclasses", "enum", "typing")
 _INERT: Final = (
     *(ast.Constant, ast.Name, ast.Attribute, ast.Subscript, ast.Tuple, ast.List, ast.Set, ast.Dict),
@@ -88,6 +94,8 @@ class Source:
         self.library: dict[str, ast.stmt] = {}
         self.calls: list[ast.Call] = []  # of the module's own code, during its import
         self.names: set[str] = set()
+        self._built_in: set[str] = set()  # names that the import has used in that meaning
+        self._members: set[str] = set()  # of the class that is being read
         for statement in without_docstring(tree.body):
             self._declare(statement)
         if self.imports.get("annotations") != "__future__.annotations":
@@ -96,6 +104,22 @@ class Source:
             for node in ast.walk(routine):
                 if isinstance(node, ast.Name) and node.id in self.names & vars(builtins).keys():
                     raise outside(routine, f"redefining `{node.id}`, which `{name}` uses,")
+        note = self.functions.get("note")
+        if "_DurableLists" in self.library and (note is None or fingerprint(note) != _NOTE):
+            raise outside(note or tree, "this version of `note`, which `_DurableLists` uses,")
+
+    def casts(self) -> Iterator[ast.expr]:
+        """Yield the types that functions and methods cast to, if they are written as types."""
+        classes = self.classes.values()
+        methods = (
+            m for c in classes for own in (c.methods, c.getters, c.setters) for m in own.values()
+        )
+        functions = (one for one in self.functions.values() if not one.decorator_list)
+        for function in (*functions, *methods):
+            for node in ast.walk(function):
+                match node:
+                    case ast.Call(func=ast.Name(id=name), args=[type_, _]) if is_type(type_):
+                        yield from [type_] if self.imports.get(name) == "typing.cast" else []
 
     def table(self, name: str, holder: Class | None = None) -> ast.expr:
         """Return a constant of the module or of a class, under its name or with an underscore."""
@@ -127,7 +151,7 @@ class Source:
         return "" if head in self.names else f"{head}{dot}{rest}"
 
     def _bind(self, name: str, node: ast.AST) -> str:
-        if name in self.names or name.startswith("__"):
+        if name in self.names or name in self._built_in or name.startswith("__"):
             raise outside(node, f"this definition of `{name}`")
         self.names.add(name)
         return name
@@ -172,6 +196,10 @@ class Source:
                 node.id in self.names or node.id in vars(builtins)
             ):
                 raise outside(node, f"the undefined name `{node.id}`")
+            if isinstance(node, ast.Name) and node.id in self._members:
+                raise outside(node, f"the name `{node.id}`, which its class has redefined,")
+            if isinstance(node, ast.Name) and node.id not in self.names:
+                self._built_in.add(node.id)
             if isinstance(node, ast.Call) and self.qualified(node.func) not in _INERT_CALLS:
                 self.calls.append(node)
         return value
@@ -183,13 +211,14 @@ class Source:
 
     def _class(self, node: ast.ClassDef) -> Class:
         class_ = Class(node.name, self._kind(node))
-        seen: set[str] = set()
+        seen = self._members = set()
         for part in without_docstring(node.body):
             name = self._member(class_, part)
             special = name.startswith("__") and name not in _SPECIAL[class_.kind]
             if name in seen or special:
                 raise outside(part, f"this definition of `{node.name}.{name}`")
             seen.add(name)
+        self._members = set()
         if class_.kind == "object":
             class_.slots = plain(self.table("__slots__", class_))
             if not isinstance(class_.slots, tuple) or seen.intersection(class_.slots):
@@ -227,7 +256,8 @@ class Source:
                 else:
                     raise outside(one)
             case ast.AnnAssign(target=ast.Name(id=name), value=value) if has_fields:
-                if any(word in ast.unparse(node.annotation) for word in ("ClassVar", "InitVar")):
+                words = ("ClassVar", "InitVar", *(() if name == "_" else ("KW_ONLY",)))
+                if any(word in ast.unparse(node.annotation) for word in words):
                     raise outside(node)
                 class_.fields[name] = value and self._inert(value)
             case ast.AnnAssign(target=ast.Name(id=name), value=None):
@@ -253,6 +283,22 @@ _SPECIAL: Final = {
     "tuple": (),
     "enum": (),
 }
+
+
+def is_type(node: ast.expr) -> bool:
+    """Whether an expression has only the syntax of types."""
+    return all(isinstance(part, _TYPE) for part in ast.walk(node))
+
+
+def check_function(function: ast.FunctionDef) -> None:
+    """Refuse what changes the meaning of a function even where it is not reached."""
+    for node in ast.walk(function):
+        name = (
+            getattr(node, "id", None) or getattr(node, "attr", None) or getattr(node, "arg", None)
+        )
+        mangled = name and name.startswith("__") and not name.endswith("__")
+        if mangled or isinstance(node, ast.Yield | ast.YieldFrom | ast.Global | ast.Nonlocal):
+            raise outside(node)
 
 
 def plain(node: ast.expr | None) -> Any:

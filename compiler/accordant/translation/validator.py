@@ -14,13 +14,14 @@ import warnings
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from types import CodeType
+from types import ModuleType
 from typing import Final
 
 from accordant.check import checked
 from accordant.model.system import Model
 from accordant.translation import algebra, logic
 from accordant.translation.actions import Handler
+from accordant.translation.concrete import load
 from accordant.translation.confirm import Confirmation
 from accordant.translation.durability import Durability
 from accordant.translation.events import Event, Vocabulary
@@ -34,12 +35,14 @@ from accordant.translation.schema import Schema, Undecidable
 from accordant.translation.semantics import Semantics
 from accordant.translation.solver import Effort, Query
 from accordant.translation.source import Source, Unsupported
-from accordant.translation.witness import Input, small_inputs
-from accordant.translation.world import World
+from accordant.translation.types import UnionType
+from accordant.translation.witness import SIZES, Input, small_inputs
+from accordant.translation.world import World, unknown
 
-_EFFORTS: Final = (Effort(1_000_000), Effort(2_000_000, instances=True), Effort(4_000_000, counted=4))
+_EFFORTS: Final = (Effort(1_000_000), Effort(2_000_000, 2, instances=True), Effort(3_000_000, 4))
 _SEARCHED: Final = 4
 """For how many open goals of one part a concrete difference is sought."""
+INTERNAL: Final = "the validator has an internal error"
 _STACK: Final = 20_000
 
 
@@ -95,6 +98,8 @@ def _checked(role: str, name: str, run: Callable[[], Iterator[Check]]) -> Iterat
         yield Check(role, name, "undecided", str(error))
     except RecursionError:
         yield Check(role, name, "undecided", "it is too large")
+    except Exception as error:  # no text of a module may end a build with a traceback
+        yield Check(role, name, "undecided", f"{INTERNAL}: {error!r}")
 
 
 def _module(text: str, protocol: checked.Protocol, model: Model, clock: _Clock) -> Iterator[Check]:
@@ -115,12 +120,13 @@ def _module(text: str, protocol: checked.Protocol, model: Model, clock: _Clock) 
     for fault in interpreter.faults[:1]:
         yield Check("", "module", "unsupported", f"at its import, {fault.reason}", fault.line)
         return
+    module = load(code, source)
     for role in protocol.roles:
-        yield from _checked(role.type.name, "dispatch", partial(_role, schema, role, code, clock))
+        yield from _checked(role.type.name, "dispatch", partial(_role, schema, role, module, clock))
 
 
-def _role(schema: Schema, role: checked.Role, code: CodeType, clock: _Clock) -> Iterator[Check]:
-    return _Role(schema, role, code, clock).checks()
+def _role(schema: Schema, role: checked.Role, module: ModuleType, clock: _Clock) -> Iterator[Check]:
+    return _Role(schema, role, module, clock).checks()
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,7 +143,9 @@ class _Claim:
 class _Role:
     """Validates the class of one role."""
 
-    def __init__(self, schema: Schema, role: checked.Role, code: CodeType, clock: _Clock) -> None:
+    def __init__(
+        self, schema: Schema, role: checked.Role, module: ModuleType, clock: _Clock
+    ) -> None:
         self._name, self._clock = role.type.name, clock
         self._world = world = World(schema, role)
         self._semantics = semantics = Semantics(world)
@@ -145,7 +153,7 @@ class _Role:
         self._durability = Durability(semantics, vocabulary)
         self._node = Node(semantics, vocabulary)
         self._obligations = Obligations(semantics, vocabulary, self._durability)
-        self._confirm = Confirmation(code, semantics, vocabulary, self._durability, self._node)
+        self._confirm = Confirmation(module, semantics, vocabulary, self._durability, self._node)
         self._facts = all_of(world.facts)
         self._assume()
 
@@ -170,6 +178,7 @@ class _Role:
         """Yield the verdicts."""
         for name, stored in ("initial state", False), ("recovery", True):
             yield from _checked(self._name, name, partial(self._constructor, name, stored))
+        yield from _checked(self._name, "dispatch", self._records)
         for event in self._vocabulary.events():
             names = [action.handler for action in event.actions if not action.raises]
             for check in _checked(self._name, "", partial(self._event, event)):
@@ -187,6 +196,18 @@ class _Role:
         goals = partial(self._obligations.state, run, expected)
         confirm = partial(self._confirm.constructor, expected, present)
         yield self._decide(_Claim(name, self._facts, [goals], confirm, self._line("__init__")))
+
+    def _records(self) -> Iterator[Check]:
+        """Check that the constructors of records and cases keep values of their types."""
+        schema = self._world.schema
+        for class_ in schema.source.classes.values():
+            whole = class_.type
+            for type_ in whole.cases if isinstance(whole, UnionType) else (whole,):
+                if "__post_init__" in class_.methods and getattr(type_, "class_", None) is class_:
+                    value, valid = unknown(type_)
+                    goals = partial(self._obligations.kept, self._node.rebuilt(value), value)
+                    premise, line = both(self._facts, valid), class_.methods["__post_init__"].lineno
+                    yield self._decide(_Claim("dispatch", premise, [goals], lambda _: None, line))
 
     def _line(self, *methods: str) -> int | None:
         found = (self._node.class_.methods.get(name) for name in methods)
@@ -229,25 +250,22 @@ class _Role:
         verdict = partial(Check, self._name, claim.name, line=claim.line)
         if claim.premise is FALSE:
             return verdict("validated")
-        goals = claim.attempts[0]()
-        if self._proves(both(claim.premise, negate(_all(goals))), _EFFORTS[:1]):
+        open_ = claim.attempts[0]()
+        if self._proves(both(claim.premise, negate(_all(open_))), _EFFORTS[:1]):
             return verdict("validated")
-        open_ = [g for g in goals if not self._proves(both(claim.premise, negate(g.formula)))]
+        for efforts, sizes in (_EFFORTS[:1], SIZES[:1]), (_EFFORTS[1:], SIZES[1:]):
+            negations = {goal: both(claim.premise, negate(goal.formula)) for goal in open_}
+            open_ = [goal for goal in open_ if not self._proves(negations[goal], efforts)]
+            for fault in (goal.fault for goal in open_):
+                if fault is not None and fault.kind == "foreign":
+                    return verdict("unsupported", fault.reason, line=fault.line)
+            for goal in open_[:_SEARCHED]:
+                for given in small_inputs(self._world, negations[goal], self._clock.left, sizes):
+                    if (difference := claim.confirm(given)) is not None:
+                        line = (goal.fault and goal.fault.line) or claim.line
+                        return verdict("differs", _reason(goal), line=line, difference=difference)
         if not open_:
             return verdict("validated")
-        for goal in open_:
-            if goal.fault is not None and goal.fault.kind == "foreign":
-                return verdict("unsupported", goal.fault.reason, line=goal.fault.line)
-        for goal in open_[:_SEARCHED]:
-            for given in small_inputs(
-                self._world, both(claim.premise, negate(goal.formula)), self._clock.left
-            ):
-                if (difference := claim.confirm(given)) is not None:
-                    line = (goal.fault and goal.fault.line) or claim.line
-                    reason = (
-                        goal.subject if goal.fault else f"code and model disagree on {goal.subject}"
-                    )
-                    return verdict("differs", reason, line=line, difference=difference)
         for attempt in claim.attempts[1:]:
             if self._proves(both(claim.premise, negate(_all(attempt()))), _EFFORTS[:1]):
                 return verdict("validated")
@@ -258,6 +276,12 @@ class _Role:
         return verdict(
             "undecided", f"the solver did not decide {'whether ' * bool(open_[0].fault)}{subject}"
         )
+
+
+def _reason(goal: Goal) -> str:
+    if goal.fault is None:
+        return f"code and model disagree on {goal.subject}"
+    return "code and model disagree" if goal.fault.kind == "unsupported" else goal.fault.reason
 
 
 def _all(goals: Sequence[Goal]) -> Term:

@@ -336,6 +336,8 @@ def mutable_part(value: Value) -> Term:
             return holds(value, mutable_part)
         case Product():
             return logic.any_of(map(mutable_part, value.parts))
+        case Sequence(mutable=False):
+            return logic.exists(value.variables, mutable_part(value.element))
         case Sequence() | Set() | Map() | Stream():
             return TRUE if value.mutable else FALSE
     return TRUE if isinstance(value, Reference | View | Object) else FALSE

@@ -29,7 +29,7 @@ from accordant.translation.logic import (
 from accordant.translation.solver import Effort, Query
 from accordant.translation.world import World
 
-_SIZES: Final = ((3, 3, 2), (5, 24, 20), (4, 100_000, 260))
+SIZES: Final = ((3, 3, 2), (5, 24, 20), (4, 100_000, 260))
 """Bounds on the nodes of a role, on integers and on the length of lists, from the smallest."""
 _OPAQUES: Final = 4
 _WIDEST: Final = 600
@@ -41,10 +41,15 @@ class Inexact(Exception):
     """A term cannot be evaluated by enumeration."""
 
 
-def small_inputs(world: World, formula: Term, left: Callable[[], float | None]) -> Iterator[Input]:
+def small_inputs(
+    world: World,
+    formula: Term,
+    left: Callable[[], float | None],
+    sizes: Sequence[tuple[int, int, int]] = SIZES,
+) -> Iterator[Input]:
     """Yield inputs that satisfy a formula, as far as the solver can tell."""
-    for sizes in _SIZES:
-        bounds = Bounds(world, *sizes)
+    for size in sizes:
+        bounds = Bounds(world, *size)
         query = Query(bounds.restrict(formula), _EFFORT, bounds.axiom)
         if query.check(left()) == "sat":
             yield Input(bounds, query.interpretation())
