@@ -37,6 +37,7 @@ ARGUMENTS = {
     "nice -n -5 python -m benchmarks.kv.large": "20000 100",
     "python -m benchmarks.kv.image": "100000",
     "python -m benchmarks.kv.ratios": "--seconds 0.2 --rounds 1",
+    "python -m benchmarks.checking": "--baseline . --rounds 1 --seeds 8",
     "python -m benchmarks.streams": "raft multi_paxos",
     "python -m benchmarks.logs": "300",
     "python -m tests.logs.syncobj": "1 5",
