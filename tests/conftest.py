@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import os
 from contextlib import suppress
+from fnmatch import fnmatchcase
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -31,6 +32,26 @@ def pytest_collection(session: pytest.Session) -> None:
     for name in names[int(number) :: int(os.environ["PYTEST_XDIST_WORKER_COUNT"])]:
         with suppress(Exception, pytest.skip.Exception):  # told when it is imported again
             import_module(".".join(name.with_suffix("").parts))
+
+
+@pytest.hookimpl(tryfirst=True)  # before `-m` selects
+def pytest_collection_modifyitems(config: pytest.Config, items: list[Any]) -> None:
+    """Mark as `ci` the cases of a test that its `default_cases` do not name."""
+    unused: dict[tuple[str, str], bool] = {}
+    for item in items:
+        marker = item.get_closest_marker("default_cases")
+        if marker is None or item.get_closest_marker("slow"):
+            continue
+        matching = [pattern for pattern in marker.args if fnmatchcase(item.callspec.id, pattern)]
+        if not matching:
+            item.add_marker(pytest.mark.ci)
+        for pattern in marker.args:
+            key = item.nodeid.partition("[")[0], pattern
+            unused[key] = unused.get(key, True) and pattern not in matching
+    stale = [key for key, never in unused.items() if never]
+    partial = config.getoption("lf", False) or any("[" in argument for argument in config.args)
+    if stale and not partial:
+        raise pytest.UsageError(f"these default_cases match no case: {stale}")
 
 
 def pytest_collection_finish() -> None:

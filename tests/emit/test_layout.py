@@ -76,8 +76,10 @@ def test_ruff_finds_nothing(directory: Path) -> None:
     run(TOOLS / "ruff", "check", "--config", config, "--ignore", "RUF", directory)
 
 
-def test_mypy_strict_finds_nothing(directory: Path, tmp_path: Path) -> None:
-    modules = sorted(directory.glob("*.py"))
+@pytest.mark.parametrize("pattern", ["all_*.py", pytest.param("*.py", marks=pytest.mark.ci)])
+def test_mypy_strict_finds_nothing(pattern: str, directory: Path, tmp_path: Path) -> None:
+    modules = sorted(directory.glob(pattern))
+    assert len(modules) >= 3
     run(
         TOOLS / "mypy",
         "--strict",

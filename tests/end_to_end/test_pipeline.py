@@ -89,6 +89,7 @@ def through(first: int, count: int, runs: int) -> int:
 @pytest.mark.parametrize(
     ("first", "count"), [(WITH_PATTERNS, 8), (WITH_THINGS + 3, 3), (WITH_SHORT_FORMS, 3)]
 )
+@pytest.mark.default_cases("100003-*")
 def test_random_specs_go_all_the_way(first: int, count: int) -> None:
     assert through(first, count, 2)
 

@@ -33,6 +33,15 @@ def test_every_protocol_has_one() -> None:
         for name in names
     ],
 )
+@pytest.mark.default_cases(
+    "paxos-*",
+    "two_phase_commit-*",
+    "reliable_broadcast*",
+    "timed_lease-*",
+    "causal_broadcast-*",
+    "money_transfer-*",
+    "raft-a_command_is_applied",
+)
 def test_it_happens_on_the_generated_code(path: Path, name: str) -> None:
     code, model = module(path), compiled(path).model
     (scenario,) = (scenario for scenario in model.scenarios if scenario.name == name)

@@ -32,6 +32,7 @@ def violation(model: Model, name: str) -> Reachable:
         ("raft_truncates_always", "state_machine_safety"),
     ],
 )
+@pytest.mark.default_cases("paxos_*", "multi_paxos_*")
 def test_no_step_of_a_violation_can_be_left_out(name: str, property_: str) -> None:
     model = model_of_file(f"flawed/{name}.accord")
     trace = violation(model, property_).trace

@@ -26,6 +26,7 @@ from tests.infer.test_integers import compiled, printed_truths, statuses
 SLOW = [
     "acknowledged",
     "chain",
+    "clocks",
     "entries",
     "epochs",
     "operations",

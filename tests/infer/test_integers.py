@@ -55,6 +55,7 @@ def statuses(one, found, only=()):
 
 
 @pytest.mark.parametrize("name", NAMES)
+@pytest.mark.default_cases("bank", "limiter", "quota")
 def test_it_is_proved_from_safety_alone(name):
     one = compiled(text_of(name))
     found = infer(one.model)
@@ -145,6 +146,7 @@ safety bounded: Clock.seen <= 200000
 
 
 @pytest.mark.parametrize("seed", range(6))
+@pytest.mark.default_cases("4")
 def test_random_specs_get_invariants_that_the_verifier_accepts(seed):
     one = compiled(next(specs(WITH_INTEGERS + seed, asserts=bool(seed % 2)))[1])
     found = find(one.model, Options(seconds=20.0))

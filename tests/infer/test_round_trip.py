@@ -56,6 +56,7 @@ def round_trip(text):
 
 
 @pytest.mark.parametrize("seed", [0, 1, 6, 14, 23, 26])
+@pytest.mark.default_cases("0", "6")
 def test_random_specs(seed):
     round_trip(next(specs(seed))[1])
 

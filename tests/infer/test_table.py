@@ -23,6 +23,7 @@ from tests.infer.specimens import random_lemmas, smallest
         "tests/infer/protocols/coins.accord",
     ],
 )
+@pytest.mark.default_cases("tests/*")
 def test_both_ways_say_the_same(path: str) -> None:
     """Of single nodes, enums, options, quorums, faulty nodes and conditions with functions."""
     model = compile_spec(path).model.without_instances

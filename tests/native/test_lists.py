@@ -52,6 +52,7 @@ def parsed(folder: Path, text: str) -> Model:
         ("batches", {"Node": 3}, True),
     ],
 )
+@pytest.mark.default_cases("mirror-*", "clocks-*", "batches-*")
 def test_both_engines_count_the_same_states(name: str, sizes: dict, symmetric: bool) -> None:
     model = model_of(name)
     start = instance(model, sizes)
@@ -71,6 +72,7 @@ def test_both_engines_count_the_same_states(name: str, sizes: dict, symmetric: b
     ],
     ids=["raft", "all_data"],
 )
+@pytest.mark.default_cases("all_data")
 def test_both_engines_take_the_same_steps(path: Path, sizes: dict) -> None:
     model = compile_file(path).model
     start, rivals, chance = instance(model, sizes), Rivals(model), Random(0)

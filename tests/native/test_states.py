@@ -45,6 +45,9 @@ def sizes_of(text: str) -> dict[str, int]:
 
 @pytest.mark.parametrize("name", [path.stem for path in SPECS])
 @pytest.mark.parametrize("rivals", [True, False])
+@pytest.mark.default_cases(
+    "*-paxos", "*-two_phase_commit", "*-all_constructs", "True-primary_backup"
+)
 def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> None:
     model = model_of(name)
     start = instance(model)
@@ -75,6 +78,13 @@ def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> Non
 
 
 @pytest.mark.parametrize(("name", "sizes", "states"), [row[:3] for row in ROWS])
+@pytest.mark.default_cases(
+    "paxos---*",
+    "two_phase_commit-*",
+    "all_constructs-*",
+    "chain_replication---*",
+    "reliable_broadcast-*",
+)
 def test_instances_have_so_many_states(name: str, sizes: str, states: str) -> None:
     model = model_of(name)
     start = instance(model, sizes_of(sizes))

@@ -37,6 +37,7 @@ def test_every_spec_has_a_case() -> None:
 
 
 @each(PROVED)
+@pytest.mark.default_cases("lock_service")
 def test_the_spec_is_proved(case: Case, proofs: Path) -> None:
     result = accordant.verify(case.path, infer=False, timeout=1800, jobs=1, cache=proofs)
     assert result.status == "proved", result.text
@@ -44,6 +45,7 @@ def test_the_spec_is_proved(case: Case, proofs: Path) -> None:
 
 
 @each(CASES)
+@pytest.mark.default_cases("lock_service")
 def test_one_wrong_line_is_refuted(case: Case, tmp_path: Path, proofs: Path) -> None:
     path = tmp_path / case.path.name
     path.write_text(case.wrong_variant() + case.scenario(), encoding="utf-8")
