@@ -245,6 +245,7 @@ class Sweep:
         share = min(most - instance.seconds, deadline.remaining)
         seconds, before, ends = share / max(1, len(instance.begun)), deadline.remaining, set[Stop]()
         limits, visits = replace(self.limits, width=width), instance.visits
+        used = time.process_time()
         for number, start in enumerate(instance.begun):
             end = Stop.LIMIT
             if number == len(visits):
@@ -261,8 +262,9 @@ class Sweep:
             if self._known(names) is not None:
                 instance.seconds += before - deadline.remaining
                 return None
-        instance.seconds += share
-        if Stop.TIME in ends and instance.seconds < most:
+        # On a busy machine a pass gets as much work as on an idle one.
+        instance.seconds += min(share, time.process_time() - used)
+        if Stop.TIME in ends and instance.seconds < 0.9 * most:
             return None
         wider = Stop.TIME in ends or any(visit.progress.narrowed for visit in visits)
         full = not {Stop.MEMORY, Stop.DISK, Stop.LIMIT}.isdisjoint(ends)
