@@ -90,7 +90,7 @@ def measure(spec: Path, events: list[Event], folder: Path) -> tuple[float, accor
     return time.process_time() - began, result
 
 
-def main(lines: int = 10_000) -> None:
+def main(lines: int = 1000) -> None:
     """Print a row for each kind of log."""
     print(f"{'log':<24}{'verdict':<10}{lines:>9,} lines{10 * lines:>9,} lines  ratio  of steps")
     with tempfile.TemporaryDirectory() as folder:
@@ -100,8 +100,8 @@ def main(lines: int = 10_000) -> None:
                 last = [e for e in log if e["event"] == wrong and "from" not in e][-1]
                 last["order" if "order" in last else "term"] = 0
             (base, _), (short, small), (long, large) = (
-                min((measure(spec, log, Path(folder)) for _ in range(runs)), key=lambda m: m[0])
-                for log, runs in zip(logs, (2, 2, 2), strict=True)
+                min((measure(spec, log, Path(folder)) for _ in range(2)), key=lambda m: m[0])
+                for log in logs
             )
             short, long = short - base, long - base
             steps = large.data["attempts"] / small.data["attempts"]

@@ -237,3 +237,15 @@ def test_no_part_of_a_simulated_run_is_rejected(path: Path, tmp_path: Path) -> N
         events, options = simulated(path, tmp_path, 40, seed)
         result = accordant.check_log(thinned(events, random.Random(seed)), search=500, **options)
         assert result.status != "deviates", result.text
+
+
+@pytest.mark.parametrize("name", sorted(CHEAP))
+def test_a_send_that_no_step_makes_does_not_pass(name: str, tmp_path: Path) -> None:
+    """The last send of a run is logged twice. Readings of a clock are only sampled."""
+    path = ROOT / "specs" / f"{name}.accord"
+    status = "unknown" if name == "timed_lease" else "deviates"
+    events, options = simulated(path, tmp_path, 100, 1)
+    last = max(i for i, event in enumerate(events) if event["event"].startswith("send"))
+    log = [*events[: last + 1], events[last]]
+    result = accordant.check_log(log, logged="all", search=3000, **options)
+    assert (result.status, result.line[1]) == (status, len(log)), result.text

@@ -14,6 +14,7 @@ import heapq
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, islice
+from math import inf
 from operator import itemgetter
 from typing import Any, NamedTuple, TypeAlias
 
@@ -26,7 +27,7 @@ from accordant.model.term import Sort, Symbol, Var
 
 from accordant_runtime.checking.logs.events import EFFECTS, MISSING, Event, Line
 from accordant_runtime.checking.logs.handlers import Handler, Input
-from accordant_runtime.checking.logs.network import Packet, atoms
+from accordant_runtime.checking.logs.network import Packet, Ranked, atoms
 from accordant_runtime.checking.logs.system import System
 from accordant_runtime.checking.logs.values import Anonymous, Context, product
 from accordant_runtime.contract import NodeId
@@ -291,12 +292,12 @@ class Moves:
         state: State,
         move: Move,
         cost: float,
-        packets: Iterator[tuple[float, Packet]],
+        packets: Ranked,
         guided: bool = True,
     ) -> Stream:
         """Merge the moves of each message, without looking at a message before its turn."""
         heap: list[tuple[float, int, Move | None, Stream]] = []
-        for number, (extra, packet) in enumerate(chain(packets, [(float("inf"), None)])):
+        for number, (extra, packet) in enumerate(chain(packets, [(inf, None)])):
             while heap and heap[0][0] <= cost + extra:
                 least, order, first, rest = heapq.heappop(heap)
                 yield least, first
@@ -308,6 +309,8 @@ class Moves:
                     state, taken, cost + extra, packet.fields, packet.sender, guided
                 )
                 heapq.heappush(heap, (cost + extra, number, None, rest))
+            elif extra < inf:
+                yield cost + extra, None
 
     def _trigger(
         self,

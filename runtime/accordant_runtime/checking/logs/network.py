@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import islice
 from math import log2
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeAlias
 
 from accordant.model.system import Model
 
@@ -24,6 +24,10 @@ class Packet(NamedTuple):
     sender: NodeId
     receiver: NodeId
     fields: tuple[Any, ...]
+
+
+Ranked: TypeAlias = Iterator[tuple[float, Packet | None]]
+"""Messages with their costs. None announces older ones, which take time to look through."""
 
 
 def atoms(value: Any) -> Iterator[Any]:
@@ -54,7 +58,11 @@ class Network:
         """Return the lists of the index that a message belongs in."""
         if (found := self._homes.get(packet)) is None:
             inbox = packet.receiver, packet.name
-            keys = {inbox, *((inbox, atom) for atom in atoms(packet.fields))}
+            keys = {
+                inbox,
+                (*inbox, packet.sender),
+                *((inbox, atom) for atom in atoms(packet.fields)),
+            }
             found = self._homes[packet] = [self._index[key] for key in keys]
         return found
 
@@ -116,7 +124,7 @@ class Network:
         queue, head = self._queues[sender, receiver], self._heads[sender, receiver]
         return queue[head] if head < len(queue) else None
 
-    def matching(self, line: Line, senders: Iterable[NodeId]) -> Iterator[tuple[float, Packet]]:
+    def matching(self, line: Line, senders: Iterable[NodeId]) -> Ranked:
         """Yield every available message that a receive line can stand for, with a cost."""
         name, inbox = line.event.name, (line.node, line.event.name)
         if MISSING not in line.fields:
@@ -126,15 +134,16 @@ class Network:
         lists = (self._index.get((inbox, atom), []) for atom in atoms(line.fields))
         shortest = min(lists, key=len, default=self._index[inbox])
         ranked = self._ranked(line.node, name, senders, shortest, [])
-        return (pair for pair in ranked if line.matches(pair[1].fields))
+        return (pair for pair in ranked if pair[1] is None or line.matches(pair[1].fields))
 
     def inbox(
-        self, node: NodeId, name: str, senders: Iterable[NodeId], hints: Iterable[Any]
-    ) -> Iterator[tuple[float, Packet]]:
+        self, node: NodeId, name: str, senders: Sequence[NodeId], hints: Iterable[Any]
+    ) -> Ranked:
         """Yield every available message, first those that share a value with `hints`."""
         lists = (self._index.get(((node, name), atom), ()) for atom in hints)
         related = [packet for packets in lists for packet in packets[-_RECENT:]]
-        return self._ranked(node, name, senders, self._index[node, name], related)
+        own = (node, name, senders[0]) if len(senders) == 1 else (node, name)
+        return self._ranked(node, name, senders, self._index[own], related)
 
     def _ranked(
         self,
@@ -143,7 +152,7 @@ class Network:
         senders: Iterable[NodeId],
         packets: list[Packet],
         related: list[Packet],
-    ) -> Iterator[tuple[float, Packet]]:
+    ) -> Ranked:
         """Yield messages by rising cost. The network must be as it was whenever this resumes."""
         allowed = list(senders)
         if self._order.get(name) == "fifo":
@@ -156,6 +165,8 @@ class Network:
         first.sort(key=lambda packet: (self._delivered[packet] > 0, -shared[packet]))
         for rank, packet in enumerate(filter(self.available, first)):
             yield log2(1 + rank) / 2 + 3 * (self._delivered[packet] > 0), packet
+        if count > len(first):
+            yield 5, None
         for age in range(count):
             packet = packets[count - 1 - age]
             if packet.sender in allowed and packet not in first and self.available(packet):
