@@ -205,8 +205,8 @@ class Handler:
                             self.copies.setdefault(term, []).append((effect, index, column))
         self.stored = _stored(model, action)
         # A crash only resets variables: what it reads of one cannot affect any other.
-        terms = [action.guard] if isinstance(action.trigger, system.Crashed) else _terms(action)
-        self.reads = {symbol for term in terms for symbol in symbols_of(term)}
+        read = [action.guard] if isinstance(action.trigger, system.Crashed) else _terms(action)
+        self.reads = {symbol for term in read for symbol in symbols_of(term)}
 
     def precondition(self, known: Collection[Var]) -> Term:
         """Return the part of the guard that mentions only `known` parameters."""
