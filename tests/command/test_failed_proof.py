@@ -24,7 +24,7 @@ from tests.infer.specimens import REGISTRATION
 QUICK = ("--jobs", "1", "--search", "0.2")
 HURRIED = {"search": 0.2, "infer_time": 5, "timeout": 8, "jobs": 1, "cache": False}
 
-CHAIN = """\
+CHAIN = '''\
 protocol Chain
 
 request Go
@@ -50,9 +50,11 @@ role Node never crashes:
 
 safety caused: forall n: Node: n.done implies requested Go
 safety noisy: forall n: Node: n.chatty implies sent Noise from n
-invariant second: sent Second implies requested Go  # lacks a lemma about First
+invariant second:
+    """Lacks lemma #1, about First."""
+    sent Second implies requested Go  # a comment
 invariant noise: sent First implies sent Noise or exists n: Node: n.began or not n.began
-"""
+'''
 
 LEMMA = Declaration("granted", "invariant granted:\n    sent Granted(_) implies sent Apply(_)\n")
 

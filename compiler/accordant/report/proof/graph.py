@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
@@ -13,6 +14,9 @@ Kind: TypeAlias = Literal["safety", "assertion", "invariant", "fact"]
 Status: TypeAlias = Literal["proved", "refuted", "open", "blocked"]
 """`open`: an obligation of the claim itself is not proved. `blocked`: only one of a claim that it
 needs is not."""
+
+_PROSE = re.compile(r'(?s:""".*?""")|#.*')
+"""A docstring or a comment."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +95,7 @@ def _by_name(report: Report) -> dict[str, PropertyResult]:
 
 
 def _text(lemmas: Mapping[str, str], name: str, span: Span | None) -> str:
-    """Return a claim as it is written, in one line and without comments."""
+    """Return a claim as it is written, in one line and without docstring or comments."""
     if name in lemmas:
         lines = lemmas[name].splitlines()
     elif span is not None:
@@ -99,4 +103,4 @@ def _text(lemmas: Mapping[str, str], name: str, span: Span | None) -> str:
         lines[0] = lines[0][span.column - 1 :]
     else:
         return ""
-    return " ".join(word for line in lines for word in line.partition("#")[0].split())
+    return " ".join(_PROSE.sub("", "\n".join(lines)).split())
