@@ -230,3 +230,22 @@ def test_verdicts_that_were_held_back_are_printed_on_interrupt(monkeypatch):
     result = run("verify", spec(ONCE), "--no-cache")
     assert result.code == 130
     assert re.search(r"one_value +proved", result.out)
+
+
+FIVE = "protocol Five\nrequest Go\nrole Node never crashes:\n    a: bool\n    b: bool\n" + "".join(
+    [
+        "    on request Go when a: b := true\n",
+        *(f"invariant never_{i}: forall n: Node: not n.b\n" for i in range(5)),
+    ]
+)
+
+
+@pytest.mark.parametrize(("seconds", "refuted"), [(1000.0, 5), (0.0, 1)])
+def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seconds, refuted):
+    """As in a large spec, the first look for counterexamples is too short."""
+    monkeypatch.setattr("accordant.prove.verify._FIRST_LOOK", 0.0)
+    monkeypatch.setattr("accordant.prove.verify._AFTER_FAILURE", seconds)
+    report = failed(FIVE)
+    assert sum(isinstance(r.verdict, Refuted) for r in report.obligations) == refuted
+    assert {result.status for result in report.properties} == {"unknown"}
+    assert text_report(report, "spec.accord").count("does not preserve") == 1

@@ -25,7 +25,7 @@ from accordant.deadline import time_left
 from accordant.finite.integers import has_computed_values, has_integers
 from accordant.model.membership import at_shared_sets
 from accordant.model.system import Axiom, Model, Property
-from accordant.model.term import conjunction
+from accordant.model.term import conjunction, subterms
 from accordant.modelcheck.replay import ReplayError
 from accordant.prove.assumed import assumptions, work_of
 from accordant.prove.corollaries import Corollaries
@@ -63,6 +63,7 @@ if TYPE_CHECKING:
     from accordant.prove.counterexample import CounterexampleFinder
     from accordant.prove.prover import Effort
 
+_Found = dict[int, Verdict]
 
 _POSSIBLE_SHARE = 2.0
 """Visiting all states takes longer than a search: so many times as long is allowed."""
@@ -75,6 +76,10 @@ what fails get no time of their own."""
 _FIRST_LOOK = 2.0
 """Seconds for a counterexample to what is not proved at a glance, before the solver gets more time.
 Where one is not found the others wait until after that, since there may be proofs."""
+
+_LONGER, _AFTER_FAILURE = 6, 30.0
+"""The smallest of many hard obligations gets so many times as long for a counterexample. Once one
+has any, the proof has failed, and the others share so many seconds."""
 
 _LEANING_SHARE = 0.2
 """Of the time that is left, so much may go into proofs that do without what is not proved: where
@@ -167,6 +172,7 @@ class _Verification:
         self.work = work_of(model, self.axioms)
         self.corollaries = Corollaries(self.work, self._solve)
         self.beside = _BESIDE_SECONDS
+        self.failed_at = float("inf")
 
     # A proof that comes from the cache needs neither of these, and is spared loading them.
 
@@ -208,6 +214,11 @@ class _Verification:
     def left(self) -> float:
         """The seconds that are left."""
         return max(0.0, self.options.timeout - (time.monotonic() - self.start))
+
+    @property
+    def patience(self) -> float:
+        """The seconds that are left for obligations that are not proved at a glance."""
+        return min(self.left, self.failed_at + _AFTER_FAILURE - time.monotonic())
 
     def report(self) -> Report:
         """Decide everything."""
@@ -370,7 +381,7 @@ class _Verification:
         return solve(
             work,
             seed=self.options.seed,
-            timeout=max(0.1, self.left),
+            timeout=max(0.1, self.left if effort == "glance" else self.patience),
             jobs=self.options.jobs,
             crew=self.options.crew,
             cache=self.options.cache,
@@ -382,16 +393,20 @@ class _Verification:
         """Return the verdict on each obligation; `answers` is brought up to date in place.
 
         What is not proved at a glance is mostly false, and a small state shows that sooner than the
-        solver gives up. So there is a look for one before each greater effort.
+        solver gives up. So there is a look for one before each greater effort. In a large spec the
+        first look is too short; the smallest goal then goes through both before the others do.
         """
         found: dict[int, Verdict] = {}
         self._derive(answers, found, "glance")
-        self._refute(answers, found, _FIRST_LOOK)
+        seconds = self.options.counterexample_seconds
+        self._refute(answers, found, min(_FIRST_LOOK, seconds), None)
         self._derive(answers, found, "short")
-        self._try(answers, found, "on to short")
-        self._derive(answers, found, "short")
-        self._refute(answers, found, None)
-        self._try(answers, found, "on to long")
+        hard = sorted({*range(len(answers))} - {*found}, key=lambda i: (_size(answers[i]), i))
+        for group, longer in [(hard[:1], _LONGER), (hard[1:], 1)] if hard[3:] else [(hard, 1)]:
+            self._try(answers, found, "on to short", group)
+            self._derive(answers, found, "short")
+            self._refute(answers, found, seconds * longer, group)
+        self._try(answers, found, "on to long", hard)
         for i, answer in enumerate(answers):
             if i not in found:
                 found[i] = self._larger_counterexample(answer) or _settled(answer)
@@ -404,32 +419,34 @@ class _Verification:
             self.corollaries.derive(answers, refuted, effort)
 
     def _refute(
-        self, answers: Sequence[Answer], found: dict[int, Verdict], seconds: float | None
+        self, answers: list[Answer], found: _Found, seconds: float, among: list[int] | None
     ) -> None:
         """Settle what is proved, and what has a small counterexample.
 
-        `seconds`: for each, and the first that has none by then is the last that is asked about.
+        `seconds`: for each `among` them; else for all, up to the first that has none by then.
         """
         for i, answer in enumerate(answers):
             if isinstance(answer.outcome, Proved):
                 found[i] = answer.outcome
         for i, answer in enumerate(answers):
-            if i in found or not self._of_the_spec(answer.obligation):
+            if i in found or (among is not None and i not in among):
+                continue
+            if not self._of_the_spec(answer.obligation):
                 continue
             self.progress(i, len(answers), f"a counterexample to {answer.obligation.name}")
             refuted = self._counterexample(answer, seconds)
             if refuted is not None:
-                found[i] = refuted
+                found[i], self.failed_at = refuted, min(self.failed_at, time.monotonic())
                 self._note(answer.task, refuted, answer.seconds)
-            elif seconds is not None:
+            elif among is None:
                 return
 
-    def _try(self, answers: list[Answer], found: Mapping[int, Verdict], effort: Effort) -> None:
+    def _try(self, answers: list[Answer], found: _Found, effort: Effort, among: list[int]) -> None:
         """Have the solver go on with what is not settled; bring `answers` up to date in place."""
-        hard = [
-            i for i, a in enumerate(answers) if not (i in found or isinstance(a.outcome, Proved))
-        ]
-        if hard and self.left > 0:
+        hard = sorted(
+            i for i in among if not (i in found or isinstance(answers[i].outcome, Proved))
+        )
+        if hard and self.patience > 0:
             tasks = tuple(answers[i].task for i in hard)
             again = self._solve(replace(self.work, tasks=tasks), effort, noted=True)
             for i, answer in zip(hard, again, strict=True):
@@ -443,7 +460,7 @@ class _Verification:
             if result.obligation.kind == "assertion" and not isinstance(result.verdict, Proved)
         }
         again = [i for i, answer in enumerate(answers) if failed.intersection(answer.task.given)]
-        if not again:
+        if not again or self.patience <= 0:  # they stay unproved, as they lean on the assertion
             return
         tasks = tuple(self.without_lemmas[_key(answers[i].task)] for i in again)
         found = self._solve(replace(self.work, tasks=tasks))
@@ -459,7 +476,7 @@ class _Verification:
         2001). An answer that is not replaced still says what it leans on.
         """
         out = _unproved(results)
-        until = (1 - _LEANING_SHARE) * self.left
+        until = self.left - min(_LEANING_SHARE * self.left, 2 * _AFTER_FAILURE)
         while self.left > until:
             again = [
                 i
@@ -498,17 +515,15 @@ class _Verification:
                 elif answer.outcome is not NOT_ASKED:
                     out.add(answer.obligation.name)
 
-    def _counterexample(self, answer: Answer, seconds: float | None) -> Refuted | None:
-        most = self.options.counterexample_seconds
-        seconds = min(most if seconds is None else seconds, most, self.left)
-        if seconds <= 0:
+    def _counterexample(self, answer: Answer, seconds: float) -> Refuted | None:
+        if (seconds := min(seconds, self.patience)) <= 0:
             return None
         found = self.finder.find(answer.obligation, seconds)
         return None if found is None else Refuted(found)
 
     def _larger_counterexample(self, answer: Answer) -> Refuted | None:
         """Ask Z3 for a state in which an obligation fails that no small structure refutes."""
-        seconds = min(self.options.counterexample_seconds, self.left)
+        seconds = min(self.options.counterexample_seconds, self.patience)
         obligation = answer.obligation
         if isinstance(answer.outcome, Proved) or seconds <= 0 or not self._of_the_spec(obligation):
             return None
@@ -664,6 +679,11 @@ def _key(task: Task) -> tuple[str, str, str | None]:
     obligation = task.obligation
     action = obligation.action.name if obligation.action is not None else None
     return obligation.kind, obligation.name, action
+
+
+def _size(answer: Answer) -> tuple[bool, int]:
+    size = sum(1 for formula in answer.task.formulas for _ in subterms(formula))
+    return answer.obligation.kind == "assertion", size
 
 
 def _settled(answer: Answer) -> Verdict:

@@ -105,7 +105,8 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
     named = not gave_up and any(r.property.name == name for r in results_of(report))
     alone = ("verify", "--only", name) if named else ("verify",)
     if not isinstance(chosen.verdict, Refuted):
-        advice = "The obligation may hold. Split the claim, or `assert` a lemma in the handler."
+        advice = "The obligation may lack an invariant, or be too hard: then split the claim, or"
+        advice += " `assert` a lemma in the handler."
         return f"{advice} This shows where the solver spends its time:", *alone, "--profile"
     if not chosen.verdict.counterexample.real:
         advice = "The proof needs a `fact` about these quorums. No invariant is missing: no small"
@@ -117,5 +118,5 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
     if not gave_up:
         return f"{advice}, or let inference look for one:", "infer"
     if gave_up == "time ran out":
-        return f"{advice}. Or give inference more time:", *longer, "--infer-time", seconds
+        return f"{advice}. Or give inference more time:", *longer
     return f"{advice}. Inference continues from there:", "verify"

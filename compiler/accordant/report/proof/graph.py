@@ -12,8 +12,8 @@ from accordant.verdict import FactProved, ObligationResult, PropertyResult, Prov
 
 Kind: TypeAlias = Literal["safety", "assertion", "invariant", "fact"]
 Status: TypeAlias = Literal["proved", "refuted", "open", "blocked"]
-"""`open`: an obligation of the claim itself is not proved. `blocked`: only one of a claim that it
-needs is not."""
+"""`open`: an obligation of the claim itself is not proved. `blocked`: all of these are, but a
+claim that it needs is open, or time ran out before its dependencies were known."""
 
 _PROSE = re.compile(r'(?s:""".*?""")|#.*')
 """A docstring or a comment."""
@@ -49,9 +49,10 @@ def proof_graph(report: Report) -> dict[str, Node]:
         if not isinstance(result.verdict, Proved):
             failed.setdefault(result.obligation.name, []).append(result)
     declared = {fact.name: fact for fact in (*attempt.facts, *report.facts) if fact.kind == "fact"}
+    attempted = {result.obligation.name for result in (*report.obligations, *attempt.obligations)}
     nodes = {}
     for name, one in (own | further).items():
-        status: Status = "open" if name in failed or one.fails else "blocked"
+        status: Status = "blocked" if name in attempted and name not in failed else "open"
         nodes[name] = Node(
             name,
             one.property.kind,

@@ -12,7 +12,7 @@ from accordant.report.proof.graph import Node
 from accordant.report.text.plurals import plural
 from accordant.report.text.relevant import relevant
 from accordant.report.text.undecided import question, violation
-from accordant.verdict import FactProved, ObligationResult, Refuted, Unknown
+from accordant.verdict import FactProved, ObligationResult, Proved, Refuted, Unknown
 
 WIDTH: Final = 100
 HEIGHT: Final = 27
@@ -20,6 +20,9 @@ HEIGHT: Final = 27
 
 _LABEL: Final = 14
 """The column in which the text after a label starts."""
+
+_MANY: Final = 100
+"""From so many obligations on, their count says how near the proof is."""
 
 _HINT: Final = (
     "`--details` prints all verdicts and states; `--report FILE` draws the proof's graph."
@@ -51,8 +54,9 @@ class _Block:
 
     def _packed(self, items: Sequence[str], room: int) -> list[str]:
         lines: list[str] = []
+        separator = self.separator and (";" if any(", " in x for x in items) else self.separator)
         for number, item in enumerate(items, 1):
-            item += self.separator * (number < len(items))
+            item += separator * (number < len(items))
             if lines and self.separator and len(lines[-1]) + len(item) < room:
                 lines[-1] += f" {item}"
             else:
@@ -128,6 +132,10 @@ def _proved(failure: Failure, nodes: Sequence[Node]) -> Iterator[str]:
     facts |= {("fact", n.name) for n in nodes if n.kind == "fact" and n.status == "proved"}
     if facts:
         yield plural(len(facts), "quorum fact")
+    results = failure.report.obligations
+    if len(results) >= _MANY:
+        done = sum(isinstance(result.verdict, Proved) for result in results)
+        yield f"{done:,} of {len(results):,} obligations"
 
 
 def _open(node: Node) -> str:
