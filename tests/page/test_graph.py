@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from accordant.report.html.document import Document, GraphNode, NextStep, Part
+from accordant.report.html.proof import graph_of
 from accordant.report.html.write import html
 
 from tests.page.browser import needs_browser, see
-
-pytestmark = needs_browser
 
 COUNT = 120
 
@@ -29,6 +28,7 @@ def node(number):
     )
 
 
+@needs_browser
 def test_a_large_cyclic_graph_is_drawn_without_overlaps(tmp_path):
     graph = tuple(map(node, range(COUNT)))
     advice = NextStep(graph[7].name, {"before": ("x = 1",)}, "Run:", "accordant infer x")
@@ -57,3 +57,25 @@ def test_a_large_cyclic_graph_is_drawn_without_overlaps(tmp_path):
     assert "formula 7Not proved for Node.on_vote." in seen["about"][0]
     assert "formula 0Needs<b>lemma_1" in seen["about"][1]
     assert seen["command"] == "accordant infer x"
+
+
+def test_the_assertions_of_a_handler_share_a_node():
+    def claim(name, kind, status, needs=(), open_=()):
+        fields = {"kind": kind, "inferred": False, "status": status, "text": ""}
+        return {"name": name, "needs": needs, "open": open_, **fields}
+
+    data = {
+        "failure": None,
+        "obligations": [{"kind": "assertion", "name": n, "action": "N.on_go"} for n in "ab"],
+        "graph": [
+            claim("safe", "safety", "blocked", ["a", "b"]),
+            claim("a", "assertion", "proved", ["lemma"]),
+            claim("b", "assertion", "open", ["a"], ["N.on_go"]),
+            claim("lemma", "invariant", "proved"),
+        ],
+    }
+    assert [(n.name, n.status, n.needs) for n in graph_of(data, lambda name: None)] == [
+        ("safe", "blocked", ("N.on_go: 2 asserts",)),
+        ("N.on_go: 2 asserts", "open", ("lemma",)),
+        ("lemma", "proved", ()),
+    ]

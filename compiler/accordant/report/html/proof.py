@@ -14,6 +14,7 @@ _TONES: Final[Mapping[str, Tone]] = {
     "open": "bad",
     "refuted": "bad",
 }
+"""By status, from the best to the worst."""
 
 
 def graph_of(
@@ -22,20 +23,48 @@ def graph_of(
     """Return the graph; nothing if it has no edge and the proof did not fail."""
     if data["failure"] is None and not any(node["needs"] for node in data["graph"]):
         return ()
-    return tuple(
-        GraphNode(
-            name=node["name"],
-            kind=node["kind"],
-            inferred=node["inferred"],
-            status=node["status"],
-            tone=_TONES[node["status"]],
-            text=node["text"],
-            needs=tuple(node["needs"]),
-            open=tuple(action or "the initial state" for action in node["open"]),
-            execution=execution(node["name"]),
+    boxes = _boxes(data)
+    members: dict[str, list[Mapping[str, Any]]] = {}
+    for node in data["graph"]:
+        members.setdefault(boxes.get(node["name"], node["name"]), []).append(node)
+    nodes = []
+    for name, group in members.items():
+        worst = max(group, key=lambda node: list(_TONES).index(node["status"]))
+        needs = (boxes.get(other, other) for node in group for other in node["needs"])
+        actions = (action or "the initial state" for node in group for action in node["open"])
+        shown = (execution(node["name"]) for node in group)
+        named = (f"{n['name']} ({n['status']})" for n in group if n["status"] == worst["status"])
+        nodes.append(
+            GraphNode(
+                name=name,
+                kind=worst["kind"],
+                inferred=worst["inferred"],
+                status=worst["status"],
+                tone=_TONES[worst["status"]],
+                text="; ".join(named) if len(group) > 1 else worst["text"],
+                needs=tuple(other for other in dict.fromkeys(needs) if other != name),
+                open=tuple(dict.fromkeys(actions)),
+                execution=next((index for index in shown if index is not None), None),
+            )
         )
-        for node in data["graph"]
-    )
+    return tuple(nodes)
+
+
+def _boxes(data: Mapping[str, Any]) -> dict[str, str]:
+    """Return one name for all assertions of a handler that has several.
+
+    Every obligation of a handler assumes all of them, so separate nodes would only multiply edges.
+    """
+    handlers: dict[str, list[str]] = {}
+    for obligation in data["obligations"]:
+        if obligation["kind"] == "assertion":
+            handlers.setdefault(obligation["action"], []).append(obligation["name"])
+    return {
+        name: f"{action}: {len(names)} asserts"
+        for action, names in handlers.items()
+        if len(names) > 1
+        for name in names
+    }
 
 
 def next_step(data: Mapping[str, Any]) -> NextStep | None:
@@ -58,4 +87,5 @@ def next_step(data: Mapping[str, Any]) -> NextStep | None:
         "false for": state.get("instance", ()),
     }
     given = {label: tuple(items) for label, items in lines.items() if any(items)}
-    return NextStep(failure["name"] or "", given, failure["advice"], failure["command"])
+    name = failure["name"] or ""
+    return NextStep(_boxes(data).get(name, name), given, failure["advice"], failure["command"])

@@ -11,7 +11,7 @@ const FEW_EDGES = 60;
 /** @typedef {{claim: GraphNode, column: number, row: number, parent: Placed | null}} Placed */
 
 /**
- * Give each claim a column and a row, by breadth-first search; a lemma is never above its parent.
+ * Give each claim a column and a row, by breadth-first search.
  * @param {GraphNode[]} claims
  */
 function layOut(claims) {
@@ -36,8 +36,23 @@ function layOut(claims) {
   };
   spread(claims.filter((claim) => claim.kind === "safety"));
   // An open obligation has no unsat core, so the lemmas that it would need may hang on nothing.
-  spread(claims.filter((claim) => !needed.has(claim.name)));
-  for (const claim of claims) spread([claim]);
+  const alone = claims.filter((claim) => !placed.has(claim.name) && !needed.has(claim.name) && !claim.needs.length);
+  const connected = claims.filter((claim) => !alone.includes(claim));
+  spread(connected.filter((claim) => !needed.has(claim.name)));
+  for (const claim of connected) spread([claim]);
+  // Each claim moves down to the first lemma that hangs on it, which keeps arrows short.
+  const all = [...placed.values()];
+  for (let column = free.length - 2; column >= 0; column--) {
+    free[column] = 0;
+    for (const one of all.filter((other) => other.column === column)) {
+      one.row = Math.max(free[column], all.find((other) => other.parent === one)?.row ?? one.row);
+      free[column] = one.row + 1;
+    }
+  }
+  // Claims without any arrow fill rows below the rest, open ones first.
+  const [top, columns] = [Math.max(0, ...free), Math.max(free.length, 4)];
+  alone.sort((a, b) => b.open.length - a.open.length);
+  alone.forEach((claim, i) => placed.set(claim.name, { claim, column: i % columns, row: top + Math.floor(i / columns), parent: null }));
   return placed;
 }
 

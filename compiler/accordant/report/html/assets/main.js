@@ -56,8 +56,9 @@ function partView(part, index) {
       make("p", { class: "summary" }, part.summary),
       part.figures && figures(part.figures),
     ),
-    ...part.remarks.map((remark) => make("p", { class: "remark" }, remark)),
   );
+  const remarks = part.remarks.map((remark) => make("p", { class: "remark" }, remark));
+  if (!part.next) section.append(...remarks);
   const above = make("div", { class: "column" });
   if (part.claims_first) section.append(above);
   const play = (/** @type {number} */ number) => {
@@ -65,7 +66,7 @@ function partView(part, index) {
     section.querySelector(".tabs")?.scrollIntoView({ block: "start" });
   };
   const graph = part.graph.length > 0 && new GraphView(part.graph, part.next?.claim ?? "", play).element;
-  if (part.next) fill(section, [nextStep(part.next), graph]);
+  if (part.next) fill(section, [nextStep(part.next), graph, ...remarks]);
   const show = executions(part, index, source, section);
   if (!part.next) fill(section, [graph]);
   for (const picture of part.pictures) {
