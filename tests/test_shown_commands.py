@@ -43,6 +43,7 @@ ARGUMENTS = {
     "python -m tests.logs.syncobj": "1 5",
     "python -m benchmarks.validation": "pn_counter",
     "python -m benchmarks.editor": "--names 2",
+    "python -m benchmarks.refute": "limiter_broken terms_broken",
     "python -m benchmarks.scaling": "--sizes 3",
     "python -m accordant": "--version",
     "ACCORDANT_UPDATE_GOLDENS=1 pytest": "tests/test_readme.py -k README.md",
