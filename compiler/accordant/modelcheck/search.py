@@ -53,6 +53,9 @@ if TYPE_CHECKING:
 _FIRST_SECONDS = 1.0
 """How long random executions are tried first. Most that can be found by them is found by then."""
 
+_SHORTER_SECONDS = 4.0
+"""How long there may be a search for a shorter execution than the first one."""
+
 _EARLY_SECONDS = 2.0
 """How long Z3 looks for an execution with integers before the sweep."""
 
@@ -66,12 +69,12 @@ _HEAD_START = 2
 class SearchOptions:
     """How far a search goes: `seconds` for a question, `layers` at most.
 
-    `shorter`: seconds for each of the searches for a shorter execution than the first one.
+    `shorter`: seconds for each search for a shorter execution, if not the usual ones.
     """
 
     seconds: float = 20.0
     layers: int = 16
-    shorter: float = 4.0
+    shorter: float | None = None
 
 
 class _Bounded:
@@ -148,6 +151,7 @@ class Search:
         """`hints`: the sizes of counterexamples to induction."""
         self.model = model
         self.options = options or SearchOptions()
+        self._shorter = self.options.shorter or _SHORTER_SECONDS
         ranks: dict[Scope, int] = {}
         needs = [*claim_needs(model).values(), *hints]
         for rank, scope in search_scopes(model, needs):
@@ -204,10 +208,10 @@ class Search:
             )
             if isinstance(early, Reachable):
                 return early if met is None else min(early, met, key=lambda r: len(r.trace.steps))
-        share = self.options.shorter if met is not None else deadline.remaining * explicit
+        share = self._shorter if met is not None else deadline.remaining * explicit
         nearest = self.sweep.violation(name, min(share, deadline.remaining))
         if nearest is not None:
-            nearest = self._nearer(nearest, min(self.options.shorter, deadline.remaining / 4))
+            nearest = self._nearer(nearest, min(self._shorter, deadline.remaining / 4))
             if met is not None and len(met.trace.steps) < len(nearest.trace.steps):
                 return met
             return nearest
@@ -219,7 +223,7 @@ class Search:
                 self.exhausted.add(name)
                 return found
             return self._rounded(self.walks.violation(name, deadline.remaining)) or found
-        shorter, _ = self._unroll(name, deadline.within(self.options.shorter))
+        shorter, _ = self._unroll(name, deadline.within(self._shorter))
         if isinstance(shorter, Reachable) and len(shorter.trace.steps) <= len(met.trace.steps):
             return shorter
         return met
