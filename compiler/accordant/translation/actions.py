@@ -6,10 +6,11 @@ import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from accordant.model import system, term
-from accordant.translation import algebra, logic
+from accordant.translation import algebra, functions, logic
 from accordant.translation.algebra import merge
 from accordant.translation.events import Event, Vocabulary
 from accordant.translation.logic import FALSE, NODE, Row, Substitution, Term, both
@@ -245,7 +246,8 @@ class Handler:
             latest[name] = tuple(
                 logic.ite(condition, *pair) for pair in zip(own, before, strict=True)
             )
-            single += [] if name else [own]
+            if not name:
+                single.append(tuple(map(partial(logic.ite, condition), own, anything)))
         names = sorted(latest, key=lambda name: (name.rstrip("_") != pick.name, name != ""))
         likely = sum(name.rstrip("_") in (pick.name, "") for name in names)
         rows = [latest[name] for name in names]
@@ -262,7 +264,7 @@ class Handler:
             for variable, column in zip(pick.variables, columns, strict=True):
                 type_ = schema.of_sort(variable.sort)
                 if len(columns) > 1 and isinstance(type_, AtomType) and type_.sort == NODE:
-                    column = merge(algebra.truth(column), column, schema.blank(type_))
+                    column = merge(functions.truth(column), column, schema.blank(type_))
                 fits, own = algebra.columns(column, type_)
                 if fits is FALSE:
                     return None

@@ -7,7 +7,7 @@ which uninterpreted functions read its content.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final, TypeVar
 
@@ -19,7 +19,6 @@ from accordant.translation.logic import (
     NO_NODE,
     NODE,
     ONE,
-    OPAQUE,
     TAG,
     TRUE,
     ZERO,
@@ -74,7 +73,6 @@ from accordant.translation.values import (
     cases,
     choice,
     element_at,
-    flattened,
     guarded,
     holds,
     is_none,
@@ -255,6 +253,11 @@ def columns(value: Value, type_: Type) -> tuple[Term, Row]:
         case ProductType(), Product() if _same_class(type_, value):
             parts = list(map(columns, value.parts, type_.parts))
             return all_of(fits for fits, _ in parts), tuple(c for _, row in parts for c in row)
+        case ProductType(class_=None), Sequence(mutable=False):
+            count = len(type_.parts)
+            listed = Product(tuple(element_at(value, logic.literal(i)) for i in range(count)))
+            fits, row = columns(listed, type_)
+            return both(logic.equal(value.length, logic.literal(count)), fits), row
         case UnionType(), Product() if any(_same_class(case, value) for case in type_.cases):
             number = next(i for i, case in enumerate(type_.cases) if _same_class(case, value))
             fits, row = columns(value, type_.cases[number])
@@ -445,41 +448,6 @@ def _by_handle(variable: Value, other: Value) -> Term | None:
     return both(fits, logic.equal(handle, own))
 
 
-def less(one: Value, other: Value) -> Term:
-    """Return Python's `<` of numbers, node ids and tuples of these."""
-    match one, other:
-        case Atom(), Atom() if one.term.sort == other.term.sort in (INT, NODE):
-            return logic.less(one.term, other.term)
-        case Product(is_tuple=True), Product(is_tuple=True) if len(one.parts) == len(other.parts):
-            found = FALSE
-            for a, b in reversed(list(zip(one.parts, other.parts, strict=True))):
-                found = either(less(a, b), both(equal(a, b), found))
-            return found
-    raise Unsupported("an order comparison of values that have no order")
-
-
-def truth(value: Value) -> Term:
-    """Return Python's `bool`."""
-    match value:
-        case Choice():
-            return holds(value, truth)
-        case Atom(term=term) if term.sort != OPAQUE:
-            return (
-                TRUE if term.sort == TAG else negate(logic.equal(term, logic.literal(0, term.sort)))
-            )
-        case Constant(value=None | str()):
-            return TRUE if value.value else FALSE
-        case Product():
-            return TRUE if value.parts or not value.is_tuple else FALSE
-        case Sequence():
-            return logic.less(ZERO, value.length)
-        case Set() | Map():
-            return logic.exists(value.variables, value.condition)
-        case Stream():
-            return any_of(logic.exists(row, there) for row, there, _ in flattened(value.items))
-    raise Unsupported("the truth of an opaque value")
-
-
 # --- merging -----------------------------------------------------------------------------------
 
 
@@ -558,11 +526,6 @@ def entry(table: Map, key: Value) -> Value:
     return substituted(table.value, dict(zip(table.variables, row, strict=True)))
 
 
-def lookup(table: Map, key: Value, absent: Value) -> Value:
-    """Return `table.get(key, absent)`."""
-    return merge(contains(table, key), entry(table, key), absent)
-
-
 def retyped(collection: _Keyed, type_: Type, row: Row) -> _Keyed:
     """Return a set or map with the variables `row`, which are the columns of a wider type."""
     if type_ == collection.type:
@@ -581,25 +544,6 @@ def aligned(one: _Keyed, other: _Keyed) -> tuple[_Keyed, _Keyed]:
     type_ = join(one.type, other.type)
     row = tuple(map(logic.fresh, sorts(type_)))
     return retyped(one, type_, row), retyped(other, type_, row)
-
-
-def combined(one: Set, other: Set, connect: Callable[[Term, Term], Term]) -> Set:
-    """Return a union, intersection or difference."""
-    left, right = aligned(one, other)
-    return replace(left, condition=connect(left.condition, right.condition), handle=None)
-
-
-def set_of(items: Items) -> tuple[Set, Term]:
-    """Return the set of some items, and that none of them is left out for having no columns."""
-    parts = list(flattened(items))
-    type_ = join_all(tuple(type_of(value) for _, _, value in parts))
-    row = tuple(map(logic.fresh, sorts(type_)))
-    there, complete = [], []
-    for variables, condition, value in parts:
-        fits, own = columns(value, type_)
-        there.append(logic.exists(variables, both(condition, equal_rows(row, own))))
-        complete.append(forall(variables, implies(condition, fits)))
-    return Set(type_, row, any_of(there)), all_of(complete)
 
 
 # --- sequences ---------------------------------------------------------------------------------
@@ -658,13 +602,6 @@ def concatenated(one: Sequence, other: Sequence) -> Sequence:
     return sequence(logic.plus(one.length, other.length), element)
 
 
-def sliced(items: Sequence, start: Term, stop: Term) -> Sequence:
-    """Return `items[max(start, 0) : max(stop, 0)]` as a tuple."""
-    start = logic.greater_of(start, ZERO)
-    length = logic.greater_of(logic.minus(logic.lesser_of(stop, items.length), start), ZERO)
-    return sequence(length, lambda index: element_at(items, logic.plus(start, index)))
-
-
 def filtered(variable: Term, condition: Term, value: Value) -> Sequence:
     """Return the tuple of `value` for the integers that satisfy a condition, in ascending order."""
     lows, highs, others = list[Term](), list[Term](), list[Term]()
@@ -684,12 +621,3 @@ def filtered(variable: Term, condition: Term, value: Value) -> Sequence:
         )
 
     return sequence(logic.total((variable,), condition), element)
-
-
-def length_of(value: Value) -> Term:
-    """Return Python's `len`."""
-    if isinstance(value, Sequence):
-        return value.length
-    if getattr(value, "journal", False):
-        raise Unsupported("the number of noted writes")
-    return logic.plus(*(logic.total(row, there) for row, there, _ in flattened(items_of(value))))

@@ -7,8 +7,9 @@ from dataclasses import dataclass, field, replace
 from functools import partial, reduce
 from typing import Final
 
-from accordant.translation import algebra, logic
-from accordant.translation.algebra import less, merge, truth
+from accordant.translation import algebra, functions, logic
+from accordant.translation.algebra import merge
+from accordant.translation.functions import less, truth
 from accordant.translation.logic import (
     BOOL,
     FALSE,
@@ -184,7 +185,7 @@ def _sum(machine: Machine, row: Row, condition: Term, value: Value) -> Term:
 def _length(machine: Machine, value: Value) -> Term:
     if isinstance(value, View):
         raise Unsupported("the length of a view or a range")
-    return algebra.length_of(machine.snapshot(value))
+    return functions.length_of(machine.snapshot(value))
 
 
 def _is_instance(classes: Value, value: Value) -> Term:
@@ -223,10 +224,11 @@ def _listed(machine: Machine, name: str, value: Value) -> Value:
 
 def _sorted(machine: Machine, value: Value, key: Value | None) -> Value:
     """Return a list of the same elements. Which order a key gives is left open."""
-    items = kept(machine, value)
+    items, sorting = kept(machine, value), ""
     match key:
-        case Constant(value=Routine(name="repr" | "_order")):
-            pass
+        case Constant(value=Routine(name="repr" | "_order" as name)):
+            content = machine.snapshot(value)
+            sorting = f"{content.type} by {name}" if isinstance(content, Set) else ""
         case None:
             for _, _, element in flattened(items):
                 less(element, element)  # raises if they have no order
@@ -237,7 +239,9 @@ def _sorted(machine: Machine, value: Value, key: Value | None) -> Value:
             pass
         case _:  # one loop, since the order among several items would be kept
             items = algebra.items_of(algebra.as_sequence(Stream(items)))
-    loops = (replace(item, ordered=False) for item in items if isinstance(item, Loop))
+    loops = (
+        replace(item, ordered=False, sorting=sorting) for item in items if isinstance(item, Loop)
+    )
     return machine.allocate(Stream(tuple(loops), mutable=True))
 
 
@@ -252,33 +256,40 @@ def _extreme(
         return reduce(lambda best, other: merge(beats(other, best), other, best), values)
     if len(arguments) > 1:
         raise Unsupported(f"`{name}` of several values with a keyword")
-    elements = set_of(machine, arguments[0])
-    keys = machine.allocate(Stream((), mutable=True))
+    whole = arguments[0]
+    match machine.items(whole):
+        case (Loop(items=(Item(),)),):
+            pass
+        case _:
+            whole = set_of(machine, whole)
+    ranked = machine.allocate(Stream((), mutable=True))
 
     def rank(element: Value) -> None:
+        key = element = machine.immutable(element)
         match keywords.get("key"):
             case Constant(value=Routine(call=call)):
-                element = call(Arguments.of(element))
+                key = call(Arguments.of(element))
             case found if found is not None:
-                machine.fail("TypeError: the key is not callable")
-        machine.update(keys, "append", Stream((Item(TRUE, operand(machine, element)),)))
+                raise Unsupported(f"this key of `{name}`")
+        pair = Product((element, operand(machine, key)))
+        machine.update(ranked, "append", Stream((Item(TRUE, pair),)))
 
     def best() -> Value:
-        match machine.items(keys):
-            case (Loop(variables=row, condition=inside, items=(Item(value=key),)),):
-                other = logic.fresh_like(row)
+        match machine.items(ranked):
+            case (Loop(items=(Item(value=Product(parts=(element, key))) as only,)) as loop,):
+                inside = logic.both(loop.condition, only.condition)
+                other = logic.fresh_like(loop.variables)
                 beaten = logic.both(
                     logic.substitute(inside, other), beats(substituted(key, other), key)
                 )
-                element = algebra.from_columns(elements.type, iter(row))
                 unbeaten = negate(logic.exists(other.values(), beaten))
-                return machine.chosen(row, inside, element, unbeaten)
+                return machine.chosen(replace(loop, condition=inside), element, unbeaten)
         raise Unsupported(f"this use of `{name}`")
 
     def default() -> Value:
         return keywords.get("default") or machine.fail(f"ValueError: `{name}` of nothing")
 
-    machine.for_each(elements, rank)
-    found = machine.branch(truth(elements), best, default)
+    machine.for_each(whole, rank)
+    found = machine.branch(any_item(machine.items(ranked)), best, default)
     machine.note_choice("", found)
     return found

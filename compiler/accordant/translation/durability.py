@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from accordant.model import layout, system
-from accordant.translation import algebra, logic
+from accordant.translation import algebra, functions, logic
 from accordant.translation.algebra import equal, merge, within
 from accordant.translation.effects import selected
 from accordant.translation.events import Vocabulary
@@ -233,7 +233,7 @@ class _Place:
         assert isinstance(write, Product)
         value, initial = write.parts[2:]
         if self._keys.parts[-1:] != (POSITIONS,):
-            return value, implies(algebra.truth(initial), equal(value, self._absent, exact=True))
+            return value, implies(functions.truth(initial), equal(value, self._absent, exact=True))
         assert isinstance(value, Product)
         (old, new), items = value.parts, algebra.as_sequence(stored)
         if value.class_ is APPENDED:

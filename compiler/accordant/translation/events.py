@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from accordant.model import system
 from accordant.model.term import Sort
 from accordant.translation import logic
-from accordant.translation.logic import BOOL, Term
+from accordant.translation.logic import BOOL, TRUE, Term, negate
 from accordant.translation.source import Class, Unsupported
 from accordant.translation.types import ProductType, Type
-from accordant.translation.values import Product, Value, number, truth_value
+from accordant.translation.values import Product, Value, is_none, number, truth_value
 from accordant.translation.world import World, unknown
 
 _FIELDS: Final = {
@@ -113,7 +113,9 @@ class Vocabulary:
             senders = [c.sender.name for c in message.channels if c.receiver == role]
             for sender in dict.fromkeys(senders or [name for _, name in by_role] or [role.name]):
                 handlers = [action for action, name in by_role if name == sender]
-                yield self._event(message.name, "deliver", handlers, self.messages, sender)
+                event = self._event(message.name, "deliver", handlers, self.messages, sender)
+                sent = self._is_sent(event, sender) if handlers else TRUE
+                yield replace(event, facts=(*event.facts, sent))
         for name in self.requests:
             handlers = [a for a in actions if getattr(a.trigger, "request", None) == name]
             yield self._event(name, "request", handlers, self.requests)
@@ -122,6 +124,26 @@ class Vocabulary:
             yield self._event(name, "timeout", handlers, self.timers)
         for method, trigger in ("start", system.Started()), ("recover", system.Recovered()):
             yield self._event(method, method, [a for a in actions if a.trigger == trigger], {})
+
+    def _is_sent(self, event: Event, sender: str) -> Term:
+        """Return that the model can have such a message in flight. If not, its guards are false."""
+        model, receiver = self._world.schema.model, self._world.layout.sort
+        layout = next(one for one in model.messages if one.name == event.name)
+        link = next((o for o in model.links if o.message == event.name and o.order != "any"), None)
+        assert isinstance(event.content, Product)
+        fields = zip(layout.fields, event.content.parts, strict=True)
+        options = [negate(is_none(value)) for field, value in fields if field.optional]
+        return logic.any_of(
+            logic.all_of(
+                some if present else negate(some)
+                for present, some in zip(history.present, options, strict=True)
+                if present is not None
+            )
+            for history in layout.histories
+            if history.sender.name == sender
+            and receiver in (history.receiver, history.broadcast_to)
+            if link is None or any(one.history == history.symbol for one in link.pending)
+        )
 
     def _event(
         self,

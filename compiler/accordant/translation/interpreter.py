@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
 from typing import Final
 
-from accordant.translation import algebra, builtins, logic, operations
+from accordant.translation import algebra, builtins, functions, logic, operations
 from accordant.translation.builtins import Arguments, Routine
 from accordant.translation.library import Encoder, Library, Stored
 from accordant.translation.logic import FALSE, NO_NODE, TAG, TRUE, ZERO, Term, negate
@@ -394,13 +394,15 @@ class Interpreter(Machine):
     def test(self, node: ast.expr) -> Term:
         """Return the truth of an expression."""
         if isinstance(node, ast.BoolOp):
-            return algebra.truth(
+            return functions.truth(
                 self._connective(node.op, node.values, lambda n: Atom(self.test(n)))
             )
         return self._truth(self.value(node))
 
     def _truth(self, value: Value) -> Term:
-        return algebra.truth(self.each(value, lambda one: Atom(algebra.truth(self.snapshot(one)))))
+        return functions.truth(
+            self.each(value, lambda one: Atom(functions.truth(self.snapshot(one))))
+        )
 
     def _connective(
         self, operator: ast.boolop, nodes: list[ast.expr], evaluate: Callable[[ast.expr], Value]

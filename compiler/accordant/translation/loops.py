@@ -54,6 +54,7 @@ class Machine(Heap):
     def __init__(self) -> None:
         super().__init__()
         self.enclosing: Row = ()
+        self._marks: dict[tuple[str, int], Term] = {}
         self.choices: list[tuple[str, Term, Value]] = []
 
     def items(self, value: Value) -> Items:
@@ -191,13 +192,16 @@ class Machine(Heap):
             wrong = both(loop.condition, new, negate(logic.all_of(same)))
             self.fault(wrong, "unsupported", "the iterations of a loop depend on each other")
 
-    def chosen(self, variables: Row, condition: Term, value: Value, extra: Term = TRUE) -> Value:
-        """Return `value` for some row, of which nothing is known but the conditions."""
-        # `_some` is meant to be true. It keeps this choice apart from every other.
-        row = logic.choose(variables, condition, both(extra, self._some(())))
-        found = substituted(value, row)
-        self.note_choice("", found)
-        return found
+    def chosen(self, loop: Loop, value: Value, extra: Term = TRUE, end: int = 0) -> Value:
+        """Return `value` at the first row that satisfies `extra`; if `end` is -1, at the last.
+
+        Nothing is known of the order. A mark, which is meant to be true, keeps this choice apart
+        from all others that are not made in the same order.
+        """
+        mark = self._some(())
+        if loop.sorting:
+            mark = self._marks.setdefault((loop.sorting, end), logic.constant("some", BOOL))
+        return substituted(value, logic.choose(loop.variables, loop.condition, both(extra, mark)))
 
     def note_choice(self, name: str, value: Value) -> None:
         """Record a value that may be what the model picks. It is a hint, and is not trusted."""

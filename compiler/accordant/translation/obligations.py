@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial
 
-from accordant.translation import algebra, logic
+from accordant.translation import algebra, functions, logic
 from accordant.translation.actions import Handler, Step
 from accordant.translation.algebra import within
 from accordant.translation.durability import Durability
@@ -128,7 +128,7 @@ class Obligations:
             )
             return both(negate(answered), any_of(reached))
 
-        alone = logic.equal(algebra.length_of(Stream(_effects(run.result)[0])), logic.ONE)
+        alone = logic.equal(functions.length_of(Stream(_effects(run.result)[0])), logic.ONE)
         wrong = any_item(self._questions(run), lambda effect: negate(is_due(effect)))
         goals = [
             Goal("the question", both(alone, negate(wrong))),

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-from accordant.translation import algebra, logic
+from accordant.translation import algebra, functions, logic
 from accordant.translation.algebra import as_sequence, merge
 from accordant.translation.logic import BOOL, FALSE, INT, TAG, TRUE, ZERO, Term, both, negate
 from accordant.translation.loops import Machine
@@ -93,7 +93,7 @@ def set_of(machine: Machine, value: Value) -> Set:
     content = machine.snapshot(machine.narrowed(value))
     if isinstance(content, Set):
         return replace(content, mutable=False)
-    found, complete = algebra.set_of(machine.items(value))
+    found, complete = functions.set_of(machine.items(value))
     machine.fault(negate(complete), "unsupported", "an element is no value of its type")
     return found
 
@@ -108,7 +108,7 @@ def binary(machine: Machine, operator: ast.operator, left: Value, right: Value) 
     left, right = machine.copied(left), machine.copied(right)
     match left, right:
         case Set(), Set() if type(operator) in _SET_OPERATORS:
-            return held(machine, algebra.combined(left, right, _SET_OPERATORS[type(operator)]))
+            return held(machine, functions.combined(left, right, _SET_OPERATORS[type(operator)]))
         case Atom(), Atom():
             return Atom(_arithmetic(operator, integer(left), integer(right)))
     if not isinstance(operator, ast.Add) or _list_kind(left) != _list_kind(right):
@@ -153,7 +153,7 @@ def compare(machine: Machine, operator: ast.cmpop, left: Value, right: Value) ->
     elif isinstance(operator, ast.Eq | ast.NotEq):
         found = algebra.equal(machine.snapshot(left), machine.snapshot(right))
     elif isinstance(operator, ast.In | ast.NotIn):
-        found = algebra.truth(machine.each(right, lambda b: Atom(_member(machine, left, b))))
+        found = functions.truth(machine.each(right, lambda b: Atom(_member(machine, left, b))))
     else:
         found = _ordered(operator, operand(machine, left), operand(machine, right))
     return negate(found) if isinstance(operator, ast.IsNot | ast.NotEq | ast.NotIn) else found
@@ -175,7 +175,7 @@ def _ordered(operator: ast.cmpop, left: Value, right: Value) -> Term:
         a, b = algebra.aligned(left, right)
         subset = logic.forall(a.variables, logic.implies(a.condition, b.condition))
         return both(subset, negate(algebra.equal(left, right))) if strict else subset
-    return algebra.less(left, right) if strict else negate(algebra.less(right, left))
+    return functions.less(left, right) if strict else negate(functions.less(right, left))
 
 
 def _member(machine: Machine, element: Value, whole: Value) -> Term:
@@ -212,10 +212,15 @@ def _element(machine: Machine, content: Value, at: Term) -> Value:
             return parts[known] if -len(parts) <= known < len(parts) else machine.fail("IndexError")
         case Stream(first=first) if first is not None and known == 0:
             return first
-        case Stream(items=(Loop(), *_), journal=False) if known in (0, -1):
-            machine.need(algebra.truth(content), "IndexError")
-            elements = set_of(machine, replace(content, mutable=False))
-            return machine.chosen(elements.variables, elements.condition, algebra.key_of(elements))
+        case Stream(items=(Loop(items=(Item() as only,)) as loop,), journal=False) if known in (
+            0,
+            -1,
+        ):
+            machine.need(functions.truth(content), "IndexError")
+            there = replace(loop, condition=both(loop.condition, only.condition))
+            found = machine.chosen(there, only.value, end=known)
+            machine.note_choice("", found)
+            return found
     items = as_sequence(content)
     machine.need(logic.between(logic.minus(ZERO, items.length), at, items.length), "IndexError")
     found = element_at(items, _from_front(machine, at, items))
@@ -240,7 +245,7 @@ def sliced(machine: Machine, subject: Value, start: Value | None, stop: Value | 
         if stop is None
         else _from_front(machine, integer(operand(machine, stop)), items)
     )
-    return held(machine, replace(algebra.sliced(items, low, high), mutable=items.mutable))
+    return held(machine, replace(functions.sliced(items, low, high), mutable=items.mutable))
 
 
 def _entry(machine: Machine, subject: Value, content: Map, key: Value) -> Value:

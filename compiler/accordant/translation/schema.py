@@ -15,7 +15,7 @@ from accordant.check import checked, types
 from accordant.lower.shapes import Shapes
 from accordant.model import layout, sorts, term
 from accordant.model.system import Model
-from accordant.translation import algebra, logic
+from accordant.translation import algebra, functions, logic
 from accordant.translation.algebra import merge
 from accordant.translation.logic import FALSE, INT, NODE, OPAQUE, TAG, TRUE, Term, negate
 from accordant.translation.source import Class, Source, Unsupported, plain
@@ -244,7 +244,7 @@ class Schema:
     def value(self, type_: Type, row: Iterator[Value]) -> Value:
         """Return the value with the next of the model's columns."""
         if isinstance(type_, OptionType):
-            some = algebra.truth(next(row))
+            some = functions.truth(next(row))
             return merge(some, self.value(type_.content, row), NONE)
         if isinstance(type_, UnionType):
             tag = next(row)

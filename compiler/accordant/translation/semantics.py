@@ -17,8 +17,9 @@ from accordant.model import layout, sorts, term
 from accordant.model.clocks import rounded
 from accordant.model.system import Update
 from accordant.model.thresholds import QuorumLayout
-from accordant.translation import algebra, logic
-from accordant.translation.algebra import as_sequence, merge, truth, within
+from accordant.translation import algebra, functions, logic
+from accordant.translation.algebra import as_sequence, merge, within
+from accordant.translation.functions import truth
 from accordant.translation.logic import FALSE, TRUE, ZERO, Row, Term, both, negate
 from accordant.translation.operations import integer
 from accordant.translation.schema import Undecidable
@@ -103,7 +104,7 @@ class Semantics:
             if constant is not None:
                 yield constant, lambda _: schema.blank(schema.of_sort(of.sort))
         if isinstance(of, sorts.OrderedSort):
-            yield of.less, lambda row: Atom(algebra.less(*row))
+            yield of.less, lambda row: Atom(functions.less(*row))
             if of.next is not None:
                 yield of.next, lambda row: Atom(_follows(*map(integer, row)))
             if of.owner is not None:
@@ -310,9 +311,9 @@ class Semantics:
             case "+":
                 return _plus(*given)
             case "slice":
-                return algebra.sliced(as_sequence(given[0]), *map(integer, given[1:]))
+                return functions.sliced(as_sequence(given[0]), *map(integer, given[1:]))
             case "length":
-                return Atom(algebra.length_of(given[0]))
+                return Atom(functions.length_of(given[0]))
             case "at":
                 element = element_at(as_sequence(given[0]), integer(given[1]))
                 of = _key_type(schema.of_sort(one.arguments[0].sort))
@@ -328,7 +329,7 @@ class Semantics:
                 return Atom(self._contains(one.arguments[0].sort, given[0], given[1:]))
             case "prefix":
                 start, whole = map(as_sequence, given)
-                return Atom(algebra.equal(algebra.sliced(whole, ZERO, start.length), start))
+                return Atom(algebra.equal(functions.sliced(whole, ZERO, start.length), start))
         assert_never(one.operator)
 
     def _entry(self, type_: Type, given: Iterator[Value]) -> Value:
@@ -371,7 +372,7 @@ def _key_type(type_: Type) -> Type:
 
 def _plus(one: Value, other: Value) -> Value:
     if isinstance(one, Set) and isinstance(other, Set):
-        return algebra.combined(one, other, logic.either)
+        return functions.combined(one, other, logic.either)
     if isinstance(one, Map) and isinstance(other, Map):
         old, new = algebra.aligned(one, other)
         there = logic.either(old.condition, new.condition)

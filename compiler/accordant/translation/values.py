@@ -105,13 +105,15 @@ class Item:
 class Loop:
     """The `items`, once for each value of the variables that satisfies the condition.
 
-    If it is `ordered` there is one integer, which ascends. Otherwise the order is unknown.
+    If it is `ordered` there is one integer, which ascends. Otherwise the order is unknown, but
+    loops with the same `sorting` take rows in the same order.
     """
 
     variables: Row
     condition: Term
     items: Items
     ordered: bool = False
+    sorting: str = ""
 
 
 Items: TypeAlias = tuple[Item | Loop, ...]

@@ -14,7 +14,7 @@ from typing import assert_never
 
 from accordant.check import checked
 from accordant.model import layout, term, thresholds
-from accordant.translation import algebra, logic
+from accordant.translation import algebra, functions, logic
 from accordant.translation.algebra import merge, within
 from accordant.translation.logic import INT, NODE, ZERO, Term, all_of, both, negate
 from accordant.translation.schema import Schema, minimal
@@ -184,7 +184,7 @@ def readers(
         if not isinstance(table, Map):
             return NOTHING
         absent = algebra.default(of.value) if of.kind == "frozen" else None
-        return algebra.lookup(table, key, absent or NOTHING)
+        return functions.lookup(table, key, absent or NOTHING)
 
     def part(number: int, arguments: Iterator[Value]) -> Value:
         whole = get(arguments)
@@ -245,7 +245,7 @@ def assembled(
 def related(schema: Schema, type_: Type, of: Type, holds: Callable[[list[Value]], Value]) -> Value:
     """Return the set or option with the elements of type `of` whose columns satisfy a relation."""
     row, element, valid = algebra.generic(of)
-    there = both(valid, within(element, of), algebra.truth(holds(schema.columns(of, element))))
+    there = both(valid, within(element, of), functions.truth(holds(schema.columns(of, element))))
     if isinstance(type_, SetType):
         return Set(of, row, there)
     return merge(logic.exists(row, there), substituted(element, logic.witness(row, there)), NONE)
