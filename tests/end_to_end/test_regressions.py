@@ -266,3 +266,17 @@ role R:
 safety s: forall r: R: r.logs + ({[] for n in R} - r.logs) != {}
 """
     assert report_on(text).status == "proved"
+
+
+def test_an_index_in_the_argument_of_a_question_is_an_obligation() -> None:
+    text = """\
+protocol P
+request Look(index: int)
+output Seen
+ask approve(item: int): bool
+role Node single:
+    items: list int = []
+    on request Look(index):
+        if ask approve(items[index]): output Seen
+"""
+    assert report_on(text).status == "refuted"

@@ -8,6 +8,7 @@ that is not proved is a difference only if running the code on a concrete input 
 from __future__ import annotations
 
 import ast
+import itertools
 import sys
 import time
 import warnings
@@ -250,32 +251,44 @@ class _Role:
         verdict = partial(Check, self._name, claim.name, line=claim.line)
         if claim.premise is FALSE:
             return verdict("validated")
+
+        def proves(goals: Sequence[Goal], efforts: Sequence[Effort] = _EFFORTS[:1]) -> bool:
+            return self._proves(both(claim.premise, negate(_all(goals))), efforts)
+
         open_ = claim.attempts[0]()
-        if self._proves(both(claim.premise, negate(_all(open_))), _EFFORTS[:1]):
+        if proves(open_):
             return verdict("validated")
-        for efforts, sizes in (_EFFORTS[:1], SIZES[:1]), (_EFFORTS[1:], SIZES[1:]):
-            negations = {goal: both(claim.premise, negate(goal.formula)) for goal in open_}
-            open_ = [goal for goal in open_ if not self._proves(negations[goal], efforts)]
-            for fault in (goal.fault for goal in open_):
-                if fault is not None and fault.kind == "foreign":
-                    return verdict("unsupported", fault.reason, line=fault.line)
-            for goal in open_[:_SEARCHED]:
-                for given in small_inputs(self._world, negations[goal], self._clock.left, sizes):
-                    if (difference := claim.confirm(given)) is not None:
-                        line = (goal.fault and goal.fault.line) or claim.line
-                        return verdict("differs", _reason(goal), line=line, difference=difference)
+        open_ = [goal for goal in open_ if not proves((goal,))]
+        for fault in (goal.fault for goal in open_):
+            if fault is not None and fault.kind == "foreign":
+                return verdict("unsupported", fault.reason, line=fault.line)
+        if (found := self._refute(claim, open_, SIZES[:1])) is not None:
+            return found
+        if not open_ or any(proves(attempt()) for attempt in claim.attempts[1:]):
+            return verdict("validated")
+        open_ = list(itertools.dropwhile(lambda goal: proves((goal,), _EFFORTS[1:]), open_))
         if not open_:
             return verdict("validated")
-        for attempt in claim.attempts[1:]:
-            if self._proves(both(claim.premise, negate(_all(attempt()))), _EFFORTS[:1]):
-                return verdict("validated")
-        for goal in open_:
-            if goal.fault is not None and goal.fault.kind in ("unsupported", "shares"):
-                return verdict("unsupported", goal.fault.reason, line=goal.fault.line or claim.line)
-        subject = open_[0].subject
+        if (found := self._refute(claim, open_, SIZES[1:])) is not None:
+            return found
+        subject, fault = open_[0].subject, open_[0].fault
+        if fault is not None and fault.kind != "raises":
+            return verdict("unsupported", subject, line=fault.line or claim.line)
         return verdict(
-            "undecided", f"the solver did not decide {'whether ' * bool(open_[0].fault)}{subject}"
+            "undecided", f"the solver did not decide {'whether ' * bool(fault)}{subject}"
         )
+
+    def _refute(
+        self, claim: _Claim, goals: Sequence[Goal], sizes: Sequence[tuple[int, int, int]]
+    ) -> Check | None:
+        """Return a difference that running the code confirms, on inputs that may violate goals."""
+        for goal in goals[:_SEARCHED]:
+            negation = both(claim.premise, negate(goal.formula))
+            for given in small_inputs(self._world, negation, self._clock.left, sizes):
+                if (difference := claim.confirm(given)) is not None:
+                    line = (goal.fault and goal.fault.line) or claim.line
+                    return Check(self._name, claim.name, "differs", _reason(goal), line, difference)
+        return None
 
 
 def _reason(goal: Goal) -> str:
