@@ -22,6 +22,7 @@ from accordant.deadline import GRACE, Deadline, OutOfTime, limited, time_left
 from accordant.inference.atoms.atom import Word
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.declaration import Declaration
+from accordant.inference.denial.search import LEVELS, DenialSearch, compares_logs, is_applicable
 from accordant.inference.lemma import Lemma
 from accordant.inference.lemma_cache import recall, remember
 from accordant.inference.numeric.houdini import Houdini
@@ -58,7 +59,8 @@ class Options:
     """How to look. `seconds` in all; `states` to sample of each instance.
 
     `native`: whether instances may be compiled. `name`: under which the `cache` has the lemmas of
-    the last search, if this one is to begin with them.
+    the last search, if this one is to begin with them. `swapped`: whether to begin with the kind of
+    search that seems less suited to the model.
     """
 
     seconds: float = 120.0
@@ -68,6 +70,7 @@ class Options:
     states: int = 30_000
     native: bool = True
     name: str = ""
+    swapped: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,7 +153,7 @@ class _Finding(_Problem):
         self, model: Model, scope: Scope, options: Options, progress: Callable[[str], None]
     ) -> None:
         super().__init__(model, scope, options, progress)
-        self.words = vocabulary(self.model)
+        self.words: tuple[Word, ...] = ()
         self.search: Search | None = None
 
     def result(self) -> Found:
@@ -167,7 +170,7 @@ class _Finding(_Problem):
         with suppress(OutOfTime):
             free = sizes.as_proofs_see(self.model, self.scope)
             small = sizes.affordable(self.model, free)
-            self.words = self._apt(self.words, small)
+            self.words = self._apt(vocabulary(self.model), small)
             search = self._search(small, self._evidence(free))
             for seed in range(self.options.seed + 1, self.options.seed + 1 + _AGAIN):
                 if search.run() is None:
@@ -187,7 +190,12 @@ class _Finding(_Problem):
     def _result(self) -> Found:
         free = sizes.as_proofs_see(self.model, self.scope)
         small = sizes.affordable(self.model, free)
-        self.words = self._apt(self.words, small)
+        bounded = self.options.native and is_applicable(self.model)
+        if bounded and compares_logs(self.model) != self.options.swapped:
+            if (found := self._bounded(free, small)) is not None:
+                return found
+            bounded = False
+        self.words = self._apt(vocabulary(self.model), small)
         evidence = self._evidence(free)
         hopeful = self._is_safe(evidence)
         if hopeful:
@@ -201,6 +209,8 @@ class _Finding(_Problem):
                     break
                 search.begin_again(seed)
             evidence.forget_supposed()
+            if bounded and (found := self._bounded(free, small)) is not None:
+                return found
         if self.model.quorums:
             evidence = self._evidence(self.scope)
             if not hopeful and self._is_safe(evidence):
@@ -214,6 +224,18 @@ class _Finding(_Problem):
         return self._partial(
             "no formula over the spec's predicates excludes a counterexample to induction", stuck
         )
+
+    def _bounded(self, free: Scope, small: Scope) -> Found | None:
+        """Search in the bounded language; None if it has no proof."""
+        evidence = self._evidence(free)
+        if self._is_safe(evidence):
+            search = self._search(small, evidence, DenialSearch)
+            for level in range(LEVELS):
+                if level:
+                    search.begin_again(self.options.seed + level)
+                if search.run() is None:
+                    return self._complete(search)
+        return None
 
     def _apt(self, words: tuple[Word, ...], scope: Scope) -> tuple[Word, ...]:
         """Make those words dear which say "it can still happen", and may be so anew."""
@@ -245,12 +267,12 @@ class _Finding(_Problem):
     def _is_safe(self, evidence: Evidence) -> bool:
         return all(evidence.holds(p.formula) for p in self.model.properties if p.kind == "safety")
 
-    def _search(self, scope: Scope, evidence: Evidence) -> Search:
+    def _search(self, scope: Scope, evidence: Evidence, kind: type[Search] = Search) -> Search:
         """Begin a search, without those of the spec's own invariants that a known state breaks."""
         kept = [p for p in self.model.properties if p.kind == "safety" or evidence.holds(p.formula)]
         model = structs.replace(self.model, properties=tuple(kept))
         steps, proofs = Steps(model, scope, self.deadline), Proofs(model, self.deadline)
-        self.search = Search(steps, proofs, evidence, self.options.seed, self.progress)
+        self.search = kind(steps, proofs, evidence, self.options.seed, self.progress)
         if self.options.cache is not None and self.options.name:
             known = recall(self.options.cache, self.options.name, self.words)
             self.search.argument.lemmas |= dict.fromkeys(filter(evidence.allows, known))

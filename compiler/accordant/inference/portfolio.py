@@ -63,7 +63,7 @@ class _Rivals:
             for number in range(1, self._count + 1):
                 seed = self._options.seed + number * _APART
                 chosen = replace(self._options, seconds=self._deadline.remaining, seed=seed, jobs=1)
-                question = _Question(self._model, chosen)
+                question = _Question(self._model, replace(chosen, swapped=number == _MOST - 1))
                 aside = Aside("accordant.inference.portfolio", question, self._keep)
                 self._begun.append(self._stack.enter_context(aside))
 

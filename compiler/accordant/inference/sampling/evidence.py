@@ -8,7 +8,7 @@ refuted one are kept, and executions go on from these too, since rare states are
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from operator import is_
@@ -20,14 +20,17 @@ from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Word
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.columns import Columns
-from accordant.inference.sampling.samples import NoBeginning, States, beginning, sample_of
-from accordant.inference.sampling.table import Said, Table, Tables, library
+from accordant.inference.sampling.samples import NoBeginning, Places, States, beginning, sample_of
+from accordant.inference.sampling.table import CompiledTable, Said, Table, Tables, library
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term, symbols_of
 from accordant.modelcheck.scope import Scope
 
 _From = TypeVar("_From")
 _To = TypeVar("_To")
+
+Tabled = tuple[Mapping[Sort, int], list[dict[Places, int]]]
+"""One state: the sizes of the sorts, and the rows of each symbol with their values."""
 
 _STEPS = 40
 """Steps that are taken for each state that is asked for."""
@@ -86,7 +89,6 @@ class Evidence:
         self.model = model
         self.words = tuple(words)
         self.tabulate = Tables(model, self.words)
-        self._numbers = {word: number for number, word in enumerate(words)}
         self._pools: list[_Pool] = []
         self._supposed: list[Table] = []
         self._chance = random.Random(seed)
@@ -151,6 +153,24 @@ class Evidence:
         said = self._said(lemma)
         return not any(table.together(said) for table in self.tables)
 
+    def some_states(self, count: int) -> list[Tabled]:
+        """Return about so many of the known states. That takes a C compiler."""
+        each = count // max(1, len(self._pools)) + 1
+        tables = (pool.common.table for pool in self._pools)
+        return [state for table in tables for state in self._states_in(table, table.all, each)]
+
+    def refuting(self, lemma: Lemma, count: int) -> list[Tabled]:
+        """Return up to so many known states that a lemma excludes. That takes a C compiler."""
+        said = self._said(lemma)
+        for table in self.tables:
+            if column := table.together(said, count):
+                return self._states_in(table, column, count)
+        return []
+
+    def _states_in(self, table: Table, column: int, count: int) -> list[Tabled]:
+        assert isinstance(table, CompiledTable)
+        return [(table.sizes, table.state(number)) for number in self._some(column, count)]
+
     def refuted(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
         """Return those of some lemmas, once allowed, that exclude a state which has come since."""
         later = [*(pool.rare.table for pool in self._pools if pool.rare), *self._supposed]
@@ -206,7 +226,7 @@ class Evidence:
         return _Known(states, self.tabulate(states.sample()))
 
     def _said(self, lemma: Lemma) -> list[Said]:
-        return [(self._numbers[part.word], part.row, part.truth) for part in lemma.parts]
+        return [(self.tabulate.number(part.word), part.row, part.truth) for part in lemma.parts]
 
     @property
     def _seed(self) -> int:

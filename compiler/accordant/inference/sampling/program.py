@@ -55,16 +55,26 @@ class Program:
         self._sizes = sizes
         self._enums = model.enums
         self._words: list[tuple[Word, int]] = []
-        for word in words:
-            self._slots = {formal: slot for slot, formal in enumerate(word.formals)}
-            self._terms: dict[Term, int] = {}
-            self._words.append((word, self._term(scoped(word.term))))
-        self.heads, self.columns = self.heads_for(sizes)
+        self._slots: dict[Var, int] = {}
+        self._terms: dict[Term, int] = {}
+        self._source, self.heads, self.columns = words, array("i"), 0
+        self.update()
 
-    def heads_for(self, sizes: Mapping[Sort, int]) -> tuple[array[int], int]:
-        """Return the heads of the words, said of so many elements, and the number of columns."""
+    def update(self) -> int:
+        """Write the words that were added to the sequence since; return how many there are."""
+        for word in self._source[len(self._words) :]:
+            self._slots = {formal: slot for slot, formal in enumerate(word.formals)}
+            self._terms = {}
+            term, row = self._term(scoped(word.term)), [self._sizes[v.sort] for v in word.formals]
+            self._words.append((word, term))
+            self.heads.extend((term, len(row), self.columns, *row, *[0] * (FORMALS - len(row))))
+            self.columns += prod(row)
+        return len(self._words)
+
+    def heads_for(self, sizes: Mapping[Sort, int], count: int) -> tuple[array[int], int]:
+        """Return the heads of the first words, said of so many elements, and their columns."""
         heads, columns = array("i"), 0
-        for word, term in self._words:
+        for word, term in self._words[:count]:
             row = [sizes[formal.sort] for formal in word.formals]
             heads.extend((term, len(row), columns, *row, *[0] * (FORMALS - len(row))))
             columns += prod(row)

@@ -162,6 +162,25 @@ def greater(model: Model, scope: Scope) -> Iterator[Scope]:
             yield one
 
 
+def longer(model: Model, scope: Scope) -> Scope:
+    """Return an instance with one more value of each ordered sort, as far as that is affordable."""
+    for sort in model.orders:
+        more = scope.resized(sort.name, scope.size(sort.name) + 1)
+        if scope.size(sort.name) > 1 and _cells(model, dict(more.sizes)) <= _GROUNDED:
+            scope = more
+    return scope
+
+
+def large(model: Model, scope: Scope) -> Scope:
+    """Return an instance with one more value, node and quorum, as far as that is affordable."""
+    kinds = (model.sorts_of(OrderedSort), model.sorts_of(RoleSort), model.quorums)
+    for name in (one.sort.name for kind in kinds for one in kind):
+        more = scope.resized(name, scope.size(name) + 1)
+        if scope.size(name) > 1 and _cells(model, dict(more.sizes)) <= 2 * _GROUNDED:
+            scope = more
+    return scope
+
+
 def lean(model: Model, scope: Scope) -> Iterator[Scope]:
     """Yield instances with many values of one ordered sort, at the cost of all other sorts.
 

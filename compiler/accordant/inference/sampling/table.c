@@ -171,6 +171,15 @@ Table *open_table(const int *code, const Head *head, long columns, const int *wh
     return t;
 }
 
+/* Go on with a program that has more words, and room for so many columns. */
+void grow_table(Table *t, const int *code, const Head *head, long columns) {
+    t->code = code, t->head = head;
+    if (columns <= t->columns) return;
+    const u64 **more = calloc(2 * columns + 1, sizeof *more);
+    memcpy(more, t->column, t->columns * sizeof *more), free(t->column);
+    t->column = more, t->columns = 2 * columns;
+}
+
 static void forget(Table *t) {
     for (long c = 0; t->used; c++) {
         if (!t->column[c] || t->column[c] == t->none || t->column[c] == t->every) continue;

@@ -11,8 +11,9 @@ import struct
 from abc import ABC, abstractmethod
 from array import array
 from collections.abc import Iterator, Mapping, Sequence
-from functools import cache, reduce
-from itertools import count, islice, product
+from functools import cache, cached_property, reduce
+from itertools import compress, count, islice, product
+from math import prod
 from operator import or_
 from typing import Final, TypeAlias
 from weakref import finalize
@@ -20,9 +21,9 @@ from weakref import finalize
 from accordant.inference.atoms.atom import FORMALS, Word
 from accordant.inference.sampling.columns import Columns
 from accordant.inference.sampling.program import Program
-from accordant.inference.sampling.samples import Sample
+from accordant.inference.sampling.samples import Places, Sample
 from accordant.model.system import Model
-from accordant.model.term import Sort
+from accordant.model.term import BOOL, Sort
 
 Said: TypeAlias = tuple[int, tuple[int, ...], bool]
 """A word by its number, the variables that it is said of, and whether it holds of them."""
@@ -57,11 +58,19 @@ class Table(ABC):
 
 
 class Tables:
-    """Makes the tables of some words."""
+    """Makes the tables of some words. `Table.look` is of these; others are added by `number`."""
 
     def __init__(self, model: Model, words: Sequence[Word]) -> None:
-        self._model, self._words = model, words
+        self._model, self._first, self._words = model, len(words), [*words]
+        self._numbers = {word: number for number, word in enumerate(words)}
         self._programs: dict[frozenset[tuple[Sort, int]], Program] = {}
+
+    def number(self, word: Word) -> int:
+        """Return the number of a word in all tables."""
+        if word not in self._numbers:
+            self._numbers[word] = len(self._words)
+            self._words.append(word)
+        return self._numbers[word]
 
     def __call__(self, sample: Sample) -> Table:
         """Return the table of a sample. Words mean nothing there whose symbols it lacks."""
@@ -71,7 +80,7 @@ class Tables:
         sizes = frozenset(sample.sizes.items())
         if sizes not in self._programs:
             self._programs[sizes] = Program(self._model, self._words, sample.sizes)
-        return CompiledTable(compiled, self._programs[sizes], sample)
+        return CompiledTable(compiled, self._programs[sizes], sample, self._first)
 
 
 class PlainTable(Table):
@@ -123,9 +132,13 @@ class PlainTable(Table):
 class CompiledTable(Table):
     """A table in table.c, which has it at an `address`."""
 
-    def __init__(self, compiled: ctypes.CDLL, program: Program, sample: Sample) -> None:
+    def __init__(
+        self, compiled: ctypes.CDLL, program: Program, sample: Sample, first: int | None = None
+    ) -> None:
+        """`first`: how many of the words to `look` at, if not at all."""
         super().__init__(sample)
-        self._library, self._program = compiled, program
+        self._library, self._program, self._words = compiled, program, program.update()
+        self._first = self._words if first is None else first
         self._size = -(-sample.count // 64) * 8
         self._where = array("i", bytes(4 * program.cells))
         columns, last, at = [0, self.all], None, 0
@@ -139,7 +152,7 @@ class CompiledTable(Table):
                 at += 1
         self._cells = b"".join([column.to_bytes(self._size, "little") for column in columns])
         self._seeds = count()
-        self.address: int = compiled.open_table(
+        self._address: int = compiled.open_table(
             program.code.buffer_info()[0],
             program.heads.buffer_info()[0],
             program.columns,
@@ -147,7 +160,39 @@ class CompiledTable(Table):
             self._cells,
             self._size // 8,
         )
-        finalize(self, compiled.close_table, self.address)
+        finalize(self, compiled.close_table, self._address)
+
+    @property
+    def address(self) -> int:
+        """Where table.c has it, with all words that there are by now."""
+        program = self._program
+        if self._words != (words := program.update()):
+            code, heads = program.code.buffer_info()[0], program.heads.buffer_info()[0]
+            self._library.grow_table(self._address, code, heads, program.columns)
+            self._words = words
+        return self._address
+
+    def state(self, number: int) -> list[dict[Places, int]]:
+        """Return for each symbol its rows in one state, with their values; 1 for a relation."""
+        tables: list[dict[Places, int]] = [{} for _ in self._program.first]
+        bit = 1 << number % 8
+        column = self._cells[2 * self._size + number // 8 :: self._size]
+        for symbol, row, value in compress(self._meanings, map(bit.__and__, column)):
+            tables[symbol][row] = value
+        return tables
+
+    @cached_property
+    def _meanings(self) -> list[tuple[int, Places, int]]:
+        """The symbol, row and value of each stored column."""
+        found = []
+        for number, (symbol, first) in enumerate(self._program.first.items()):
+            rows = product(*(range(self.sizes[sort]) for sort in symbol.arguments))
+            values = (1,) if symbol.result == BOOL else range(self.sizes[symbol.result])
+            count = len(values) * prod(self.sizes[sort] for sort in symbol.arguments)
+            where = self._where[first : first + count]
+            stored = zip(filter(None, where), compress(product(rows, values), where), strict=True)
+            found += [(at, (number, row, value)) for at, (row, value) in stored]
+        return [meaning for _, meaning in sorted(found)]
 
     def column(self, word: int, places: Sequence[int]) -> int:
         """See `Table`."""
@@ -163,7 +208,7 @@ class CompiledTable(Table):
 
     def look(self, near: Mapping[Sort, int]) -> bytes:
         """See `Table`."""
-        heads, columns = self._program.heads_for(near)
+        heads, columns = self._program.heads_for(near, self._first)
         out = ctypes.create_string_buffer(columns)
         self._library.look(self.address, heads.tobytes(), columns, out)
         return out.raw
@@ -179,12 +224,28 @@ def library() -> ctypes.CDLL | None:
     """Return table.c and explain.c, compiled; None if there is no compiler."""
     from accordant.native.build import load_beside
 
-    compiled = load_beside("accordant.inference", "sampling/table.c", "search/explain.c")
+    compiled = load_beside(
+        "accordant.inference", "sampling/table.c", "search/explain.c", "denial/hitting.c"
+    )
     if compiled is None:
         return None
     pointer, whole, long, word = ctypes.c_void_p, ctypes.c_int, ctypes.c_long, ctypes.c_uint64
     types: dict[str, tuple[object, ...]] = {
         "open_table": (pointer, pointer, pointer, long, pointer, pointer, long),
+        "grow_table": (None, pointer, pointer, pointer, long),
+        "cheapest": (
+            whole,
+            pointer,
+            long,
+            whole,
+            pointer,
+            whole,
+            pointer,
+            pointer,
+            whole,
+            whole,
+            pointer,
+        ),
         "close_table": (None, pointer),
         "column": (pointer, pointer, pointer, pointer),
         "together": (None, pointer, pointer, whole, whole, word, pointer),

@@ -7,6 +7,7 @@ from array import array
 from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache
 from operator import add
+from typing import Protocol
 
 from accordant.deadline import Deadline
 from accordant.inference.atoms.facts import Facts
@@ -26,6 +27,18 @@ _TRIES, _SLACK = 4, 10
 
 _TRUTH = bytes(look & HOLDS for look in range(256))
 _FOLLOWING = bytes(FOLLOWS * bool(look & ALIKE) for look in range(256))
+
+
+class Explainer(Protocol):
+    """Makes lemmas of states; see `Guesses`."""
+
+    gave_up: bool
+
+    def avoid(self, lemma: Lemma) -> None:
+        """Never offer a lemma again."""
+
+    def against(self, found: Break, known: Collection[object] = ()) -> Iterator[Lemma]:
+        """Yield lemmas that exclude the state before a step, the cheapest first."""
 
 
 class Guesses:

@@ -249,21 +249,30 @@ class Steps:
 
     def shows(self, claim: Claim, given: Iterable[Claim], by: Action | None) -> bool:
         """Whether a step of an action is soon found that breaks a claim."""
-        return self.needed(claim, given, soon=True, by=by) is None and bool(self._solver.model)
+        return self.needed(claim, given, soon=True, by=by) is None and self.has_step
+
+    @property
+    def has_step(self) -> bool:
+        """Whether the last question was answered with a step."""
+        return bool(self._solver.model)
 
     def arises(self, word: Word) -> bool:
         """Whether a step from any state at all can make a word true."""
         then, now = self._part(word, tuple(counted(formal.sort for formal in word.formals)))
         return self._solver.solve([-then, now], self.deadline)
 
-    def breaking(self, claim: Claim) -> Break:
-        """Return a step like that which `needed` has just found, from a state with little in it."""
+    def breaking(self, claim: Claim, *, others: bool = True) -> Break:
+        """Return a step like that which `needed` has just found, from a state with little in it.
+
+        `others`: whether to add further states from which it breaks the claim.
+        """
         true = self._solver.model
         true = self._least(true, self._core(claim, true))
         core, step = self._core(claim, true), self.transition.step(true)
         state, cells = self.ground.structure(true), self.transition.cells(core)
         question = [*self._asked, *self._chosen(true), *core]
-        return Break(state, cells, step, self.sizes, others=self._others(question, true))
+        more = self._others(question, true) if others else ()
+        return Break(state, cells, step, self.sizes, others=more)
 
     def _others(self, question: Clause, true: frozenset[Literal]) -> tuple[Structure, ...]:
         """Return the states of other answers, which differ from one where they can."""

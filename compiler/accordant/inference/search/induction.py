@@ -146,6 +146,12 @@ class Proofs(Ledger):
         task, _, result = self._failed
         return None if result.status == "sat" else task.obligation.action
 
+    @property
+    def last_core(self) -> list[Claim]:
+        """What the obligation leans on that had failed, and was then proved in another way."""
+        assert self._failed is not None
+        return self._cores[self._failed[0].digest]
+
     def again(self, claim: Claim, given: Sequence[Claim], spare: Sequence[Claim]) -> bool:
         """Try longer, and with other claims, what has just failed; return whether that does it."""
         assert self._failed is not None
@@ -153,13 +159,18 @@ class Proofs(Ledger):
             self._failed[0], _ranked(claim, given, spare), WORK * (2 - isinstance(claim, Lemma))
         )
 
-    def insist(self, *, long: bool) -> bool:
-        """Have the prover try other ways where `needed` has just failed; True if one does it."""
+    def insist(self, *, long: bool, spare: bool = False) -> bool:
+        """Have the prover try other ways where `needed` has just failed; True if one does it.
+
+        `spare`: whether it gets the spare claims too.
+        """
         assert self._failed is not None
         (task, ranks, result), work = self._failed, self._work
         if result.status == "sat":
             return False
-        given = [c for c, rank in ranks.items() if rank < _SPARE and not isinstance(c, Assertion)]
+        given = [
+            c for c, n in ranks.items() if (spare or n < _SPARE) and not isinstance(c, Assertion)
+        ]
         own = (dataclasses.replace(self._encode(c)[1], name="other" * ranks[c]) for c in given)
         theory = dataclasses.replace(Theory.of(work), properties=(*own, *work.properties))
         until = time.monotonic() + min(self.deadline.remaining, _INSISTING)

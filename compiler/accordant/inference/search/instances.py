@@ -29,9 +29,10 @@ class Instances:
     def __init__(self, first: Steps) -> None:
         self.first = first
         self._known: dict[Scope, Steps | None] = {}
-        self._grow_to(first)
+        self.grow_to(first)
 
-    def _grow_to(self, steps: Steps) -> None:
+    def grow_to(self, steps: Steps) -> None:
+        """Take an instance for the greatest one."""
         model, scope = steps.model, steps.transition.scope
         self.greatest, self.lean = steps, [*sizes.lean(model, scope)]
         others = (*self.lean, *sizes.greater(model, scope))
@@ -50,7 +51,7 @@ class Instances:
             self._known[scope], steps.deadline = steps, deadline
             if steps.shows(claim, given, by):
                 if steps is not self.greatest and scope not in self.lean:
-                    self._grow_to(steps)
+                    self.grow_to(steps)
                 return steps
         return None
 

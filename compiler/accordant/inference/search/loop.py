@@ -22,7 +22,7 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.argument import Argument, price, weight
 from accordant.inference.search.attempts import Attempts
-from accordant.inference.search.candidates import Guesses
+from accordant.inference.search.candidates import Explainer, Guesses
 from accordant.inference.search.cti import Break, Claim
 from accordant.inference.search.cti_solver import Steps
 from accordant.inference.search.induction import Proofs
@@ -84,7 +84,7 @@ class Search:
     ) -> None:
         self.steps, self.proofs, self.argument = steps, proofs, Argument(steps.model)
         self._evidence, self._log = evidence, log
-        self._guesses = Guesses(evidence, seed, steps.deadline)
+        self._guesses: Explainer = Guesses(evidence, seed, steps.deadline)
         self._instances, self._attempts = Instances(steps), Attempts(self.argument, proofs)
         self._records: defaultdict[Claim, _Record] = defaultdict(_Record)
         self._stale: set[Claim] = set()  # inductive in a smaller instance
@@ -130,13 +130,23 @@ class Search:
             if unsettled := [c for c in waiting if c not in argument.needs or c in stale]:
                 claim = min(unsettled, key=self._turn)
                 if not self._settle(claim):
-                    return claim, self.steps.breaking(claim)
+                    return claim, self._breaking(claim)
             elif not (self._tidy or self._slow):
-                self._tidy = True
-                self.fewer()
+                self._tidy_up()
             elif not self._gets_on(claim := min(waiting, key=self._attempts.undecided.__getitem__)):
-                return claim, self._attempts.breaking(claim)
+                return claim, self._failure(claim)
         return None
+
+    def _tidy_up(self) -> None:
+        """Prepare for the prover, now that no step of the instance breaks a claim."""
+        self._tidy = True
+        self.fewer()
+
+    def _breaking(self, claim: Claim) -> Break:
+        return self.steps.breaking(claim)
+
+    def _failure(self, claim: Claim) -> Break | None:
+        return self._attempts.breaking(claim)
 
     def _gets_on(self, claim: Claim) -> bool:
         """Prove a claim, or some of it, or see in an instance that it fails; False if neither.
@@ -243,11 +253,15 @@ class Search:
             f"{len(argument.lemmas)} invariants found, {self._excluded} counterexamples to "
             "induction excluded"
         )
+        self._look_further()
+        return True
+
+    def _look_further(self) -> None:
+        """Take more samples now and then, and go without the lemmas that they refute."""
         if self._excluded == _LARGE:
             self._sample(sizes.long_runs(self.steps.model, self.steps.transition.scope))
         if self._excluded % _TRIED == 0:
-            self._drop(self._evidence.look_further([*argument.lemmas]))
-        return True
+            self._drop(self._evidence.look_further([*self.argument.lemmas]))
 
     # --- doing without ------------------------------------------------------------------------
 

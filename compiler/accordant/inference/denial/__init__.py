@@ -1,0 +1,1 @@
+"""The search for lemmas in a bounded language: denial constraints over at most two records."""

@@ -1,0 +1,68 @@
+"""Which places of the state a handler or a property brings together.
+
+Two places are *near* if one step compares them, copies one to the other, or does so with both and a
+third value. Most lemmas of a proof compare near places, and most coincidences in samples do not.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import product
+
+from accordant.inference.denial.acknowledgements import comparisons, terms_of
+from accordant.model.system import Model, Update
+from accordant.model.term import BOOL, Apply, Ite, Symbol, Term, subterms
+
+Place = tuple[Symbol, int]
+"""An argument of a symbol, or its `RESULT`."""
+
+RESULT = -1
+
+
+def near_places(model: Model) -> set[tuple[Place, Place]]:
+    """Return the pairs of places that are near, in both orders."""
+    found: set[tuple[Place, Place]] = set()
+    for action in model.actions:
+        contents = (content.formula for content in action.contents)
+        found.update(_pairs(model, [*terms_of(action), *contents], action.updates))
+    for property_ in model.properties:
+        found.update(_pairs(model, [property_.formula], ()))
+    return found
+
+
+def _pairs(
+    model: Model, terms: Sequence[Term], updates: Iterable[Update]
+) -> Iterator[tuple[Place, Place]]:
+    places: defaultdict[Term, set[Place]] = defaultdict(set)
+    beside: defaultdict[Term, set[Term]] = defaultdict(set)
+    pairs = [(left, right) for left, right, _ in comparisons(terms)]
+    for update in updates:
+        for number, formal in enumerate(update.formals):
+            places[formal].add((update.symbol, number))
+        for value in _cases(update.value) if update.symbol.result != BOOL else ():
+            places[value].add((update.symbol, RESULT))
+    for term in {part for whole in terms for part in subterms(whole) if isinstance(part, Apply)}:
+        if term.symbol in model.counters.values():
+            pairs += [
+                (term.arguments[0], term.arguments[1]),
+                (term.arguments[1], term.arguments[0]),
+            ]
+        elif term.symbol.kind not in ("less", "zero"):
+            places[term].add((term.symbol, RESULT))
+            for number, argument in enumerate(term.arguments):
+                places[argument].add((term.symbol, number))
+    for left, right in pairs:
+        for one in _cases(left):
+            beside[one].update(_cases(right))
+    for value in [*places, *beside]:
+        if not (isinstance(value, Apply) and value.symbol.kind == "zero"):
+            group = places[value].union(*(places[other] for other in beside[value]))
+            yield from product(group, repeat=2)
+
+
+def _cases(term: Term) -> list[Term]:
+    """Return the values that a conditional term chooses from, but constants."""
+    if isinstance(term, Ite):
+        return [*_cases(term.then), *_cases(term.otherwise)]
+    return [] if isinstance(term, Apply) and term.symbol.kind == "zero" else [term]

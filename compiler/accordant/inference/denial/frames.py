@@ -1,0 +1,444 @@
+"""Frames: one or two records, and the literals that can be said of them.
+
+A binding of a frame in a state is reduced to a *mask*, the set of its true literals. A lemma of the
+frame is a small set of literals that no mask of a reachable state includes.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import chain, combinations, islice, product
+from math import prod
+
+from accordant.inference.atoms.atom import Kind, Word, in_turn, occurrences
+from accordant.inference.denial.acknowledgements import terms_of
+from accordant.inference.denial.flow import Place
+from accordant.inference.denial.records import ABSENT, Record, Records
+from accordant.inference.denial.states import Row, State
+from accordant.inference.lemma import Lemma, Part
+from accordant.inference.sampling.table import library
+from accordant.model.forms import instantiate
+from accordant.model.sorts import OrderedSort, RoleSort, SetSort
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    TRUE,
+    Apply,
+    Element,
+    Equal,
+    Not,
+    Quantified,
+    Sort,
+    Symbol,
+    Term,
+    Var,
+    exists,
+    free_variables,
+    negation,
+    subterms,
+    symbols_of,
+)
+
+_LITERALS = 64 * 32
+"""Literals of a frame at most; as in hitting.c."""
+
+_CONTENT = 8
+"""What it costs more to conclude that an option has some content. A direct origin spares the prover
+one witness in a chain of them."""
+
+_STORED = 5
+"""What it costs more to relate a quorum to an entry that a node stores."""
+
+_WAYS = 16
+"""Ways at most to apply one symbol to the terms of a frame."""
+
+LIGHT, PLAIN, ODD, FAR = 1, 2, 3, 4
+"""What a literal counts towards the limit on the length of lemmas: a state, or that two nodes are
+the same; a comparison; one that is rarely to the point; one of unrelated variables of a node."""
+
+SAME_NODE, SAME_VALUE, QUORUM = 5, 6, 7
+"""How a literal may join two records, as the weight that the lemma's other literals may have."""
+
+
+@dataclass(frozen=True, slots=True)
+class Literal:
+    """A `formula` over the columns of a frame. `guard`: it may say when a record has an origin."""
+
+    formula: Term
+    price: int
+    weight: int = PLAIN
+    guard: bool = False
+    joins: int = 0
+
+
+class Frame:
+    """The `terms` and `literals` of some records, and the `masks` that are known to occur."""
+
+    def __init__(self, records: Records, subjects: Sequence[Record]) -> None:
+        self._records, self._model, self.subjects = records, records.model, tuple(subjects)
+        self._parts = [subject.renamed(name) for subject, name in zip(subjects, "ab", strict=False)]
+        self.columns = [variable for part in self._parts for variable in part.columns]
+        self._single = len(subjects) == 1
+        self._roles = {declaration.sort for declaration in self._model.sorts_of(RoleSort)}
+        self._own = [[*part.columns, *self._reads(part, part.columns)] for part in self._parts]
+        crossing = (term for part in self._parts for term in self._reads(part, self.columns))
+        self.terms: list[Term] = [*dict.fromkeys(chain(*self._own, crossing))]
+        self.literals: list[Literal] = []
+        self._names = {term: f"t{number}" for number, term in enumerate(self.terms)}
+        self._run = records.compiler.function(
+            [self._names[variable] for variable in self.columns], [*self._code()]
+        )
+        self.guards = sum(literal.guard << i for i, literal in enumerate(self.literals))
+        self._joins = [(i, one.joins) for i, one in enumerate(self.literals) if one.joins]
+        if self._single or not any(subject.held for subject in subjects):
+            self._joins.append((-1, 2 * PLAIN + self._single))
+        elif any(part.variables[0].sort in self._model.singles for part in self._parts):
+            self._joins.append((-1, SAME_NODE))
+        self.masks: set[int] = set()
+        self._packed, self._words = array("Q"), len(self.literals) // 64 + 1
+        self._weights = array("i", (literal.weight for literal in self.literals))
+        self._prices = array("i", (literal.price for literal in self.literals))
+        self._mentions: dict[Symbol, list[int]] = {}
+        for number, literal in enumerate(self.literals):
+            for symbol in symbols_of(literal.formula):
+                if symbol.mutable and not isinstance(_positive(literal.formula), Quantified):
+                    self._mentions.setdefault(symbol, []).append(number)
+
+    # --- terms and literals -------------------------------------------------------------------
+
+    def _applied(self, part: Record, symbol: Symbol, pool: Sequence[Term]) -> Iterator[Apply]:
+        """Yield a symbol at the node of a record, if it is a node's, and at terms of the pool."""
+        choices = [[term for term in pool if term.sort == sort] for sort in symbol.arguments]
+        if symbol.holder:
+            choices[0] = [v for v in part.variables[: part.held] if v.sort == symbol.arguments[0]]
+        if symbol.holder:  # a node's entry for another: one who has written to it, or any
+            senders = [
+                p.variables[0] for p in self._parts if p.atom and p.atom.symbol.kind == "sent"
+            ]
+            senders += part.variables[1:] if self._single else ()
+            for place in range(1, len(symbol.arguments) - symbol.unique):
+                if symbol.arguments[place] in self._roles:
+                    choices[place] = [term for term in choices[place] if term in senders]
+        if prod(map(len, choices)) > _WAYS:
+            choices = [[term for term in some if isinstance(term, Var)] for some in choices]
+        if prod(map(len, choices)) <= _WAYS:
+            yield from (Apply(symbol, row) for row in product(*choices))
+
+    def _reads(self, part: Record, keys: Sequence[Var]) -> Iterator[Term]:
+        """Yield the variables of a record's node, at some keys and where the spec reads them."""
+        functions = [symbol for symbol in self._records.symbols if symbol.result != BOOL]
+        found = [term for symbol in functions for term in self._applied(part, symbol, keys)]
+        for action in self._model.actions:
+            if part.held and action.node.sort == part.variables[0].sort:
+                for term in (term for whole in terms_of(action) for term in subterms(whole)):
+                    if isinstance(term, Apply) and term.symbol in functions:
+                        flat = all(isinstance(x, Var | Apply) for x in subterms(term))
+                        if flat and free_variables(term) == {action.node}:
+                            read = instantiate(term, {action.node: part.variables[0]})
+                            found += [read] if isinstance(read, Apply) else []
+        yield from dict.fromkeys(found)
+        owners = self._model.owners
+        values: list[Term] = [*part.columns, *found]
+        for term in dict.fromkeys(values):
+            owner = owners.get(term.sort)
+            places = product([(owner, 0)], self._records.places(part, term))
+            if owner is not None and not self._records.near.isdisjoint(places):
+                yield Apply(owner, (term,))
+
+    def _extra(self, *terms: Term) -> int:
+        """Return what it costs more to speak of an extension, or of one record's key in another."""
+        bases = {variable for part in self._parts for variable in part.variables}
+        return sum(
+            (not free_variables(term) <= bases) + 3 * all(term not in own for own in self._own)
+            for term in terms
+        )
+
+    def _code(self) -> Iterator[str]:
+        """Make the literals, and yield the lines of a function that returns mask and terms."""
+        compiler, names = self._records.compiler, self._names
+        optional = [v for part in self._parts for v in part.columns[len(part.variables) :]]
+        yield "m = 0"
+        for variable in optional:
+            name = names[variable]
+            yield f"has_{name} = {name} != {ABSENT}; {name} *= has_{name}"
+        known: dict[Term, str] = {variable: names[variable] for variable in self.columns}
+        for term in self.terms[len(self.subjects[0].columns) :]:
+            if term not in known:
+                yield f"{names[term]} = {compiler.text(term, known)}"
+                known[term] = names[term]
+        for left, right, below, same, above in self._comparisons():
+            a, b = names[left], names[right]
+            yield f"m |= {below} if {a} < {b} else {same} if {a} == {b} else {above}"
+        for formula, true, false in self._tests():
+            text = compiler.text(formula, names)
+            if isinstance(formula, Quantified):
+                key = "".join(f"{name}," for name in self._named_in(formula))
+                yield f"k = {hash(self._shape(formula))}, {key}"
+                yield f"if k not in Q: Q[k] = {text}"
+                text = "Q[k]"
+            yield f"m |= {true} if {text} else {false}"
+        for variable in optional:
+            kept = (variable not in free_variables(one.formula) for one in self.literals)
+            lost = (names[term] for term in self.terms if variable in free_variables(term))
+            yield f"if not has_{names[variable]}:"
+            yield f" m &= {sum(keep << i for i, keep in enumerate(kept))}"
+            yield f" {' = '.join(lost)} = {ABSENT - 1}"
+        yield f"return m, ({''.join(f'{names[term]},' for term in self.terms if self._single)})"
+
+    def _named_in(self, formula: Term) -> list[str]:
+        return [self._names[v] for v in dict.fromkeys(occurrences(formula)) if v in self._names]
+
+    def _shape(self, formula: Term) -> Term:
+        return in_turn(self.columns, formula)[1]
+
+    def _add(
+        self, formula: Term, price: int, weight: int = PLAIN, guard: bool = False, joins: int = 0
+    ) -> int:
+        """Add a literal and return its bit; 0 if there is no room."""
+        if len(self.literals) + 1 >= _LITERALS:
+            return 0
+        price += max(0, weight - PLAIN)
+        single = self._single
+        self.literals.append(
+            Literal(formula, price, weight, guard and single, joins * (not single))
+        )
+        return 1 << len(self.literals) - 1
+
+    def places(self, term: Term) -> set[Place]:
+        """Return where the state has the value of a term."""
+        part = next((part for part in self._parts if term in part.columns), self._parts[0])
+        return self._records.places(part, term)
+
+    def _comparisons(self) -> Iterator[tuple[Term, Term, int, int, int]]:
+        """Yield two terms, and the masks for the first being less, equal and greater."""
+        model = self._model
+        skipped = {BOOL, *model.singles, *(one.sort for one in model.sorts_of(SetSort))}
+        places = {term: self.places(term) for term in self.terms}
+        fields = {v for part in self._parts if not part.held for v in part.columns}
+        for left, right in combinations(self.terms, 2):
+            sort = left.sort
+            inner = any(left in own and right in own for own in self._own)
+            if sort != right.sort or sort in skipped:
+                continue
+            if sort in model.enums and (inner or self._is_scalar(left)):
+                continue
+            more = self._extra(left, right) + (inner and not self._single)
+            equal, less = Equal(left, right), model.orders.get(sort)
+            if sort in self._roles:
+                same = self._add(equal, more + 1, LIGHT, True, SAME_NODE * (not inner))
+                other = self._add(Not(equal), more + 4, PLAIN, True)
+                yield left, right, other, same, other
+                continue
+            near = not self._records.near.isdisjoint(product(places[left], places[right]))
+            weight = PLAIN if near or {left, right} <= fields else FAR if inner else ODD
+            guard = near and less is not None and self._is_bound(left, right)
+            joins = SAME_VALUE * (weight == PLAIN and not inner)
+            same = self._add(equal, more + 4 + (less is not None), weight, guard, joins)
+            other = self._add(Not(equal), more + 3, max(weight, ODD) if less else weight, guard)
+            if less is None:
+                yield left, right, other, same, other
+                continue
+            below, above = Apply(less, (left, right)), Apply(less, (right, left))
+            most, least = (self._add(Not(one), more + 4, weight, guard) for one in (above, below))
+            lower, higher = (self._add(one, more + 5, weight, guard) for one in (below, above))
+            yield left, right, lower | most | other, same | most | least, higher | least | other
+
+    def _is_scalar(self, term: Term) -> bool:
+        return isinstance(term, Apply) and len(term.arguments) == 1
+
+    def _is_bound(self, key: Term, other: Term) -> bool:
+        """Whether a key is compared with a variable of the node, or two fields with each other."""
+        part = self._parts[0]
+        if not part.held:
+            return key in part.variables and other in part.variables
+        return key in part.variables and self._is_scalar(other)
+
+    def _tests(self) -> Iterator[tuple[Term, int, int]]:
+        """Yield the other formulas, with the masks for being true and being false."""
+        model = self._model
+        for term in self.terms:
+            extra = self._extra(term)
+            if term.sort == BOOL:
+                yield self._both(term, 3 + extra, LIGHT)
+            for name in model.enums.get(term.sort, ()):
+                yield self._both(Equal(term, Element(name, term.sort)), 3 + extra, LIGHT, other=-1)
+            for order in (d for d in model.sorts_of(OrderedSort) if d.sort == term.sort):
+                zero = Equal(term, Apply(order.zero, ()))
+                false = self._add(Not(zero), 4 + extra, PLAIN if self._single else ODD, True)
+                yield zero, self._add(zero, 5 + extra, ODD) if self._single else 0, false
+        for atom in dict.fromkeys(self._atoms()):
+            if isinstance(atom, Apply) and len(atom.arguments) < 2:
+                yield self._both(atom, 3, LIGHT)
+            else:
+                price = 5 + self._extra(*free_variables(atom))
+                hides = isinstance(atom, Quantified)
+                yield self._both(atom, price, PLAIN, _CONTENT * hides, guard=hides)
+        for atom in self._own_messages():
+            yield atom, self._add(atom, 5, ODD, True), 0
+        for formula in dict.fromkeys(self._quorums()):
+            price = 4 + _STORED * any(s.held and len(s.variables) > 1 for s in self.subjects)
+            yield formula, self._add(formula, price, joins=QUORUM), 0
+
+    def _both(
+        self, formula: Term, price: int, weight: int, other: int = 0, guard: bool = True
+    ) -> tuple[Term, int, int]:
+        true = self._add(formula, price, weight, guard)
+        return formula, true, self._add(Not(formula), price + other, weight, guard)
+
+    def _atoms(self) -> Iterator[Term]:
+        """Yield the rows of stored relations at the frame's terms, and that options are some."""
+        symbols = [s for s in self._records.symbols if s.result == BOOL and not s.is_history]
+        symbols += [declaration.member for declaration in self._model.sorts_of(SetSort)]
+        for part, symbol in product(self._parts, symbols):
+            keys = len(symbol.arguments) - symbol.unique
+            content = [Var(f"content{i}", sort) for i, sort in enumerate(symbol.arguments[keys:])]
+            pool = self.terms if symbol.unique or len(symbol.arguments) > 2 else self.columns
+            yield from (a for a in self._applied(part, symbol, pool) if a != part.atom)
+            short = Symbol("", symbol.arguments[:keys], BOOL, True, holder=symbol.holder)
+            for key in self._applied(part, short, self.terms) if content else ():
+                yield exists(content, Apply(symbol, (*key.arguments, *content)))
+                for place, variable in enumerate(content) if len(content) > 1 else ():
+                    for term in (term for term in self.terms if term.sort == variable.sort):
+                        row = (*key.arguments, *content[:place], term, *content[place + 1 :])
+                        yield exists(content, Apply(symbol, row))
+
+    def _own_messages(self) -> Iterator[Term]:
+        """Yield that a node has sent a message with the values that it has now."""
+        part = self._parts[0]
+        for symbol in self._records.symbols if self._single and part.held else ():
+            if symbol.kind == "sent" and symbol.arguments[0] == part.variables[0].sort:
+                scalars = [term for term in self.terms if self._is_scalar(term)]
+                choices = [[t for t in scalars if t.sort == s] for s in symbol.arguments[1:]]
+                if 0 < prod(map(len, choices)) <= _WAYS // 4:
+                    yield from (
+                        Apply(symbol, (part.variables[0], *row)) for row in product(*choices)
+                    )
+
+    def _quorums(self) -> Iterator[Term]:
+        """Yield that a request can still be certified, and that an epoch is still current."""
+        for subject, part in zip(self.subjects, self._parts, strict=True):
+            for one in self._records.acknowledgements:
+                for fields in self._records.asks(subject, one):
+                    given: dict[Var, Term] = {v: part.columns[i] for v, i in fields.items()}
+                    rest = [v for v in one.columns.values() if v not in given]
+                    own = [*part.columns]
+                    choices = [
+                        constants(self._records, v.sort) or [x for x in own if x.sort == v.sort]
+                        for v in rest
+                    ]
+                    for row in islice(product(*choices), _WAYS):
+                        if one.possible is not None:
+                            more = dict(zip(rest, row, strict=True))
+                            yield instantiate(one.possible, given | more)
+                if one.epoch is not None and one.current is not None:
+                    value = next(iter(free_variables(one.current)))
+                    for term in self._applied(part, one.epoch, ()):
+                        yield instantiate(one.current, {value: term})
+
+    # --- masks --------------------------------------------------------------------------------
+
+    def bindings(self, state: State) -> Iterator[tuple[tuple[Row, ...], int, Row]]:
+        """Yield the rows of each binding, its mask, and for one record the values of the terms."""
+        run = self._run
+        if self._single:
+            for row in self.subjects[0].rows(state):
+                mask, terms = run(state, *row)
+                yield (row,), mask, terms
+        else:
+            for pair in product(*(subject.rows(state) for subject in self.subjects)):
+                yield pair, run(state, *pair[0], *pair[1])[0], ()
+
+    def learn(self, masks: Iterable[int]) -> None:
+        """Take some masks for those of reachable states."""
+        for mask in masks:
+            if mask not in self.masks:
+                self.masks.add(mask)
+                self._packed.frombytes(mask.to_bytes(8 * self._words, "little"))
+
+    def prices(self, relevant: Collection[Symbol], more: int) -> array[int]:
+        """Return the price of each literal: `more` for each symbol that is not `relevant`."""
+        prices = self._prices[:]
+        for symbol, numbers in self._mentions.items():
+            for number in () if symbol in relevant else numbers:
+                prices[number] += more
+        return prices
+
+    def cheapest(self, mask: int, prices: array[int], below: int, level: int) -> list[int] | None:
+        """Return the cheapest literals of a mask that no known mask includes, if there are any.
+
+        Their price is `below` some number. Each `level` allows one literal more.
+        """
+        compiled, out, best = library(), array("i", bytes(64)), None
+        assert compiled is not None
+        truth = mask.to_bytes(8 * self._words, "little")
+        for join, weight in self._joins:
+            if join < 0 or mask >> join & 1:
+                given = [join] * (join >= 0)
+                count = compiled.cheapest(
+                    self._packed.buffer_info()[0],
+                    len(self.masks),
+                    self._words,
+                    truth,
+                    join,
+                    prices.buffer_info()[0],
+                    self._weights.buffer_info()[0],
+                    below - sum(prices[i] for i in given),
+                    weight + PLAIN * level,
+                    out.buffer_info()[0],
+                )
+                if count >= 0 and (price := sum(prices[i] for i in (*given, *out[:count]))) < below:
+                    best, below = sorted((*given, *out[:count])), price
+        return best
+
+    # --- lemmas -------------------------------------------------------------------------------
+
+    def lemma(self, numbers: Iterable[int], conclusion: Term | None = None) -> Lemma:
+        """Return that no binding has all of some literals, unless a `conclusion` holds."""
+        said = [self.literals[number].formula for number in numbers]
+        said += [] if conclusion is None else [negation(conclusion)]
+        used = set[Var]().union(*map(free_variables, said))
+        anchors = [term for part in self._parts for term in part.parts(used)]
+        terms = [*anchors, *said]
+        while joins := [t for t in terms if isinstance(t, Equal) and _is_variable(t.left, t.right)]:
+            assert isinstance(joins[0].right, Var)
+            terms = [instantiate(term, {joins[0].right: joins[0].left}) for term in terms]
+            terms = [TRUE if isinstance(t, Equal) and t.left == t.right else t for t in terms]
+        seen = [v for term in terms for v in occurrences(term)]
+        once = [v for v in self.columns if seen.count(v) == 1]
+        parts = []
+        for number, term in enumerate(terms):
+            kind: Kind = "whole"
+            if number < len(anchors):
+                term, kind = exists(once, term), "atom"
+            elif conclusion is not None and number == len(terms) - 1:
+                kind = "conclusion"
+            if term != TRUE:
+                parts.append(self._part(term, kind))
+        return Lemma.numbered([v.sort for v in self.columns], [*dict.fromkeys(parts)])
+
+    def _part(self, literal: Term, kind: Kind) -> Part:
+        row, term = in_turn(self.columns, _positive(literal))
+        symbols = symbols_of(term)
+        if not any(symbol.mutable for symbol in symbols):
+            kind = "tie" if isinstance(term, Apply) and term.symbol.unique else "order"
+        formals = tuple(Var(f"x{i}", variable.sort) for i, variable in enumerate(row))
+        cost = 4 + 3 * sum(symbol.mutable for symbol in symbols)
+        word = Word(formals, term, cost, kind)
+        return Part(word, tuple(map(self.columns.index, row)), not isinstance(literal, Not))
+
+
+def constants(records: Records, sort: Sort) -> list[Term]:
+    """Return the elements of a sort that has a fixed list of them."""
+    if sort == BOOL:
+        return [FALSE, TRUE]
+    return [Element(name, sort) for name in records.model.enums.get(sort, ())]
+
+
+def _positive(literal: Term) -> Term:
+    return literal.operand if isinstance(literal, Not) else literal
+
+
+def _is_variable(*terms: Term) -> bool:
+    return all(isinstance(term, Var) for term in terms)

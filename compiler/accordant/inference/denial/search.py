@@ -1,0 +1,307 @@
+"""The search for lemmas in the bounded language.
+
+It is the loop of `search.loop` with another answer to a counterexample to induction. If no lemma of
+the language excludes the state before the step, both states are taken for reachable, and the lemmas
+that they refute are dropped, as in the Houdini algorithm. No lemma of an inductive invariant in the
+language is ever refuted that way.
+
+There are three instances. Most lemmas are found in the first, and the rest in one with longer
+orders. A large one is asked only about the obligations that the prover leaves undecided.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import cached_property
+
+from accordant.finite.successors import machine
+from accordant.inference.atoms.quorums import of_all_nodes
+from accordant.inference.denial.acknowledgements import comparisons, terms_of
+from accordant.inference.denial.language import Language
+from accordant.inference.lemma import Lemma
+from accordant.inference.sampling import sizes
+from accordant.inference.sampling.evidence import Evidence
+from accordant.inference.sampling.table import library
+from accordant.inference.search.argument import is_existential, weight
+from accordant.inference.search.cti import Break, Claim
+from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.induction import Proofs
+from accordant.inference.search.loop import Search, Stuck
+from accordant.model.system import Action, Model
+from accordant.model.term import symbols_of
+
+LEVELS = 3
+"""Sizes of the language that are tried, each with one literal more."""
+
+_UNDECIDED = 6
+"""How often the prover may leave a claim undecided before it is given up."""
+
+_SPARED = 2
+"""How often a lemma is dropped because the others can do without it, and is then found again."""
+
+_SHORTCUTS = 16
+"""Lemmas at most that are found to shorten the proof of one obligation."""
+
+_HUNT = 4
+"""The most effort to refute a lemma before another one is found for its sake."""
+
+_FEWER_SECONDS = 3.0
+"""Seconds in which to do without lemmas before the prover is asked."""
+
+
+def is_applicable(model: Model) -> bool:
+    """Whether the bounded language covers a model, and there is the C compiler that it takes."""
+    plain = not model.byzantine and model.positions is None
+    return plain and bool(of_all_nodes(model)) and library() is not None
+
+
+def compares_logs(model: Model) -> bool:
+    """Whether a protocol with quorums compares pairs such as (term, index) lexicographically."""
+    for action in model.actions if of_all_nodes(model) else ():
+        pairs = {*comparisons(terms_of(action))}
+        ordered = {left.sort for left, _, is_order in pairs if is_order}
+        tied = any(is_order and (left, right, False) in pairs for left, right, is_order in pairs)
+        if tied and len(ordered) > 1:
+            return True
+    return False
+
+
+class DenialSearch(Search):
+    """Makes the `argument` for a model from lemmas of the bounded language."""
+
+    def __init__(
+        self,
+        steps: Steps,
+        proofs: Proofs,
+        evidence: Evidence,
+        seed: int,
+        log: Callable[[str], None] = lambda text: None,
+    ) -> None:
+        super().__init__(steps, proofs, evidence, seed, log)
+        self._level = 0
+        self._guesses = self._language = Language(evidence, steps.deadline, self._level)
+        self._is_real = False  # whether the prover's last counterexample satisfies all hypotheses
+        self._hard: defaultdict[Claim, dict[Action, None]] = defaultdict(dict)
+        self._kept: list[Claim] = []  # what was needed when the argument was last made smaller
+        self._showing = steps  # the instance that has just shown a step
+
+    def run(self) -> Stuck | None:
+        """See `Search`."""
+        while (broken := self._broken()) is not None:
+            claim, found = broken
+            if isinstance(claim, Lemma):
+                self._support(claim, found)
+            elif found is None or not self._exclude(claim, found):
+                return Stuck(claim.name, found)
+        return None
+
+    def begin_again(self, seed: int) -> None:
+        """Keep no more than what holds by itself, and go on with longer lemmas."""
+        kept = {*self.argument.closed()}
+        self._drop([lemma for lemma in self.argument.lemmas if lemma not in kept])
+        self._level += 1
+        self._language = Language(self._evidence, self.steps.deadline, self._level)
+        self._guesses, self._tidy = self._language, False
+        self._records.clear()
+        self._attempts.undecided.clear()
+
+    # --- instances ----------------------------------------------------------------------------
+
+    @cached_property
+    def _large(self) -> Steps:
+        return Steps(
+            self.steps.model,
+            sizes.large(self.steps.model, self.steps.transition.scope),
+            self.steps.deadline,
+        )
+
+    def _settle(self, claim: Claim) -> bool:
+        """Look for a step that breaks a claim: thoroughly in the first instance, briefly in others.
+
+        To show that a greater instance has no such step takes longer than the proof for all sizes.
+        """
+        argument, first = self.argument, self._instances.first
+        self._stale.discard(claim)
+        kept = (other for other in self._kept if other in argument.lemmas)
+        self._showing, known = first, [*dict.fromkeys((*argument.needed(), *kept))]
+        needs: Sequence[Claim] | None = argument.needs.pop(claim, None)
+        for some in (known, argument.claims):
+            needs = first.needed(claim, some) if needs is None else needs
+        if needs is None:
+            return False
+        questions: list[tuple[Steps, Action | None]] = []
+        questions += [] if self.steps is first else [(self.steps, None)]
+        questions += [(self._large, action) for action in self._hard.get(claim, ())]
+        for steps, action in questions:
+            for given in (needs, known, argument.claims):  # the fewer lemmas in use, the better
+                used = steps.needed(claim, given, soon=True, by=action)
+                if not steps.has_step:
+                    break
+            else:
+                self._showing = steps
+                return False
+            if used is not None:
+                needs = used if action is None else [*dict.fromkeys((*needs, *used))]
+        argument.needs[claim] = tuple(needs)
+        return True
+
+    def _breaking(self, claim: Claim) -> Break:
+        return self._showing.breaking(claim, others=False)
+
+    def _tidy_up(self) -> None:
+        """Go on with longer orders first: among three values much is inductive by accident."""
+        argument, first = self.argument, self._instances.first
+        scope = sizes.longer(first.model, first.transition.scope)
+        self.fewer(_FEWER_SECONDS)
+        self._tidy, self._slow = True, False
+        self._kept = argument.needed()
+        if self.steps is first and scope != first.transition.scope:
+            self._log(f"continuing with {scope.describe(first.model)}")
+            self._sample(sizes.deep(first.model, first.transition.scope))
+            needed = argument.needed()
+            self._drop([x for x in argument.lemmas if x not in needed and x not in argument.needs])
+            self.steps = Steps(first.model, scope, first.deadline)
+            self._instances.grow_to(self.steps)
+            self._stale, self._tidy = {*argument.needs}, False
+
+    def _look_further(self) -> None:
+        """Take no further samples: hunts and counterexamples to induction refute false lemmas."""
+
+    # --- the prover ---------------------------------------------------------------------------
+
+    def _gets_on(self, claim: Claim) -> bool:
+        """Prove a claim, or one more of its obligations; False if a step seems to break it."""
+        argument, attempts, proofs = self.argument, self._attempts, self.proofs
+        self._log(f"{len(argument.lemmas)} invariants found, {len(argument.proved)} proved")
+        if attempts.prove(claim):
+            return True
+        self._is_real = True
+        if (action := proofs.undecided) is None:
+            return False
+        # A new solver is much quicker than one that has seen all lemmas.
+        steps = Steps(self.steps.model, self.steps.transition.scope, self.steps.deadline)
+        given = self._least(claim, action, steps)
+        while not proofs.again(claim, given, argument.plain):
+            if proofs.undecided is not None or (found := proofs.breaking()) is None:
+                break
+            lacking = next(self._language.against(found, given), None)
+            if lacking is None or lacking not in attempts.given(claim):
+                return False
+            given.append(lacking)
+        else:
+            return self._keep_core(claim)
+        if proofs.insist(long=False, spare=True):
+            return self._keep_core(claim)
+        shorter = self._shortcut(claim, action, steps)
+        if shorter is not None and self._proves(claim, shorter, ()):
+            return True
+        if action not in self._hard[claim]:
+            self._hard[claim][action] = None
+            if not self._settle(claim):
+                return True
+        # A finite instance may do without a lemma that a proof needs.
+        settled = [other for other in argument.claims if other in argument.needs]
+        if self._proves(claim, attempts.given(claim), settled):
+            return True
+        self._is_real = proofs.undecided is None
+        return False
+
+    def _proves(self, claim: Claim, given: Sequence[Claim], spare: Sequence[Claim]) -> bool:
+        """Try the obligation that has just failed with other lemmas, and in all ways."""
+        proofs = self.proofs
+        proved = proofs.again(claim, given, spare) or proofs.insist(long=False, spare=True)
+        return proved and self._keep_core(claim)
+
+    def _keep_core(self, claim: Claim) -> bool:
+        """Go on giving a claim the lemmas with which an obligation was just proved."""
+        used = [other for other in self.proofs.last_core if isinstance(other, Lemma)]
+        self.argument.lemmas |= dict.fromkeys(x for x in used if x != claim)
+        self._attempts.hints[claim] += used
+        return True
+
+    def _least(self, claim: Claim, action: Action, steps: Steps) -> list[Claim]:
+        """Return few claims with which an action keeps a claim, and fewest that have witnesses."""
+        needs = self._attempts.given(claim)
+        plain = [other for other in self.argument.plain if other in self.argument.needs]
+        for other in sorted(filter(is_existential, needs), key=weight, reverse=True):
+            rest = [c for c in needs if c != other]
+            if other in needs:
+                needs = steps.needed(claim, [*rest, *plain], soon=True, by=action) or needs
+        for other in sorted(needs, key=weight, reverse=True):
+            if other in needs and not is_existential(other):
+                rest = [c for c in needs if c != other]
+                needs = steps.needed(claim, rest, soon=True, by=action) or needs
+        return needs
+
+    def _shortcut(self, claim: Claim, action: Action, steps: Steps) -> list[Claim] | None:
+        """Return claims with which an action keeps a claim, and follows no message to its origin.
+
+        The prover gives up on long chains of witnesses. The new lemmas say directly what is at the
+        end of one, and are themselves proved at the steps where the chain is short.
+        """
+        quorums = {quorum.member for quorum in steps.model.quorums}
+        given = [
+            other
+            for other in self.argument.claims
+            if other in self.argument.needs
+            and not (is_existential(other) and quorums.isdisjoint(symbols_of(other.formula)))
+        ]
+        for _ in range(_SHORTCUTS):
+            if (needs := steps.needed(claim, given, by=action)) is not None:
+                for other in sorted(needs, key=weight, reverse=True):
+                    rest = [c for c in needs if c != other]
+                    needs = steps.needed(claim, rest, soon=True, by=action) or needs
+                return needs
+            found = replace(steps.breaking(claim, others=False), plain=True)
+            if (lemma := next(self._language.against(found, given), None)) is None:
+                return None
+            if not self._evidence.hunt(lemma, _HUNT):
+                given.append(lemma)
+        return None
+
+    def _failure(self, claim: Claim) -> Break | None:
+        self._attempts.undecided[claim] += not self._is_real
+        return self.proofs.breaking() if self._attempts.undecided[claim] <= _UNDECIDED else None
+
+    # --- finding lemmas -----------------------------------------------------------------------
+
+    def _support(self, lemma: Lemma, found: Break | None) -> None:
+        asked = len(self._records[lemma].asked)
+        # That an instance can do without a lemma says little once the prover needs it.
+        doubtful = found is None or (asked > 0 if found.whole else not self._is_real)
+        if self._hunt(lemma, min(1 + asked, _HUNT)) or (doubtful and self._spare(lemma)):
+            return
+        if found is not None and self._exclude(lemma, found):
+            return
+        refuted = []
+        if found is not None and (found.whole or self._is_real):
+            step = found.step
+            after = machine(self.steps.model).apply(step.action, found.state, step.arguments)
+            refuted = self._language.suppose((found.state, after), self.argument.lemmas)
+        if lemma not in refuted:
+            self._language.avoid(lemma)
+        self._drop({lemma: None, **dict.fromkeys(refuted)})
+
+    def _spare(self, lemma: Lemma) -> bool:
+        """Drop a lemma and all that cannot do without it, unless a wanted claim is among these."""
+        argument, record = self.argument, self._records[lemma]
+        if record.spared >= _SPARED:
+            return False
+        gone, needs = {lemma: None}, dict(argument.needs)
+        order = [claim for claim in argument.needed()[::-1] if claim in needs]
+        while leaning := [c for c in order if c not in gone and gone.keys() & needs[c]]:
+            claim = leaning[0]
+            others = [other for other in argument.claims if other not in gone]
+            if (found := self.steps.needed(claim, others, soon=True)) is not None:
+                needs[claim] = tuple(found)
+            elif isinstance(claim, Lemma):
+                gone[claim] = None
+            else:
+                return False
+        record.spared += 1
+        argument.proved -= {claim for claim in needs if needs[claim] != argument.needs[claim]}
+        argument.needs = needs
+        self._drop(gone)
+        return True
