@@ -9,6 +9,7 @@ import enum
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from types import CodeType, FrameType, ModuleType
 from typing import Any, Final, NoReturn
 
@@ -198,22 +199,24 @@ def held(value: object) -> tuple[Any, ...]:
     return tuple(value) if isinstance(value, tuple | list | set | frozenset) else ()
 
 
-def within(value: object) -> Iterator[object]:
-    """Yield an object and everything in it."""
+def within(value: object, around: tuple[int, ...] = ()) -> Iterator[object]:
+    """Yield an object and everything in it; it may be in itself."""
     yield value
-    for part in held(value):
-        yield from within(part)
+    for part in () if id(value) in around else held(value):
+        yield from within(part, (*around, id(value)))
 
 
-def shown(value: object) -> str:
+def shown(value: object, around: tuple[int, ...] = ()) -> str:
     """Return an object in Python syntax. Equal texts mean equal values of the same classes."""
-    name = type(value).__name__
+    name, show = type(value).__name__, partial(shown, around=(*around, id(value)))
+    if id(value) in around:
+        return "..."
     if isinstance(value, enum.Enum):
         return f"{name}.{value.name}"
     if isinstance(value, Mapping):
-        entries = ", ".join(sorted(f"{shown(key)}: {shown(value[key])}" for key in value))
+        entries = ", ".join(sorted(f"{show(key)}: {show(value[key])}" for key in value))
         return f"{name}({{{entries}}})" if name == "_FrozenMap" else f"{{{entries}}}"
-    inner = [shown(part) for part in held(value)]
+    inner = [show(part) for part in held(value)]
     if isinstance(value, set | frozenset):
         text = f"{{{', '.join(sorted(inner))}}}" if inner else ""
         return text if text and name == "set" else f"{name}({text})"

@@ -522,7 +522,7 @@ class Interpreter(Machine):
         if lazy or "key" in given.keywords:  # Python runs these at other times, or less often
             for change in self.changes[start:]:
                 fills_cache = change.path and str(change.path[-1]).rstrip("_").endswith("_whole")
-                if change.cell in cells and not fills_cache:
+                if change.cell in cells and not (fills_cache and change.operation == "set"):
                     raise Unsupported("a generator or a key changes an object")
         return found
 

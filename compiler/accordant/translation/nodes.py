@@ -85,9 +85,11 @@ class Node:
         if method is None:
             return
         defaults = [self._source.constants.get(ast.unparse(d), d) for d in method.args.defaults]
-        if list(map(ast.unparse, defaults)) != ["()" if constructor else "{}"]:
+        last = [parameter.arg for parameter in method.args.args[-1:]]
+        expected = ["durable", "()"] if constructor else ["answers", "{}"]
+        if [*last, *map(ast.unparse, defaults)] != expected:
             raise Unsupported(
-                f"the defaults of `{method.name}` are not what drivers expect", method
+                f"the last parameter of `{method.name}` is not what drivers expect", method
             )
 
     def slots(self, name: str) -> tuple[str, ...]:

@@ -294,7 +294,9 @@ def in_place(machine: Machine, operator: ast.operator, target: Reference, value:
         name = "intersection_update" if isinstance(operator, ast.BitAnd) else name
     else:
         name = "extend" if isinstance(operator, ast.Add) else None
-    method(machine, target, name or "this operator", (value,))
+    if name is None:
+        raise Unsupported("an operator is applied to values that it is not modelled for")
+    method(machine, target, name, (value,))
 
 
 def method(machine: Machine, subject: Value, name: str, arguments: tuple[Value, ...]) -> Value:

@@ -23,8 +23,8 @@ class Layout:
 
     def places(self, value: Any, keys: tuple[Any, ...] = ()) -> Places:
         """Return the entries of a value. Raises `TypeError` if it has another representation."""
-        wanted: type = dict if len(keys) < self._depth else set if self._set else type(value)
-        if type(value) is not wanted:
+        wanted = dict if len(keys) < self._depth else set if self._set else None
+        if wanted not in (None, type(value)):
             raise TypeError
         if len(keys) == self._depth:
             return {keys: frozenset(value) if self._set else value}
@@ -57,9 +57,10 @@ class Layout:
         for keys, entry in self.places(value).items():
             if self._set:
                 elements = sorted(entry | self._absent, key=shown)
+                yield from [] if elements else [(keys, entry)]  # as older modules wrote it
                 yield from (((*keys, element), element in entry) for element in elements)
             elif self._list:
-                positions = range(max(len(entry), len(self._absent)))
+                positions = range(max(len(entry), len(self._absent), 1))
                 yield from (((*keys, i), entry[i : i + 1]) for i in positions)
             else:
                 yield keys, entry
