@@ -23,7 +23,7 @@ import tempfile
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from typing import Final
@@ -37,7 +37,9 @@ from accordant.api import unread_parts
 from accordant.frontend import Compiled, compile_file
 from accordant.translation import validator
 from accordant.translation.events import WRAPPERS, Event, Vocabulary
+from accordant.translation.logic import Term
 from accordant.translation.result import Check, Validation
+from accordant.translation.solver import Effort, Query
 
 VERDICTS: Final = ("differs", "unsupported", "undecided", "validated")
 
@@ -321,9 +323,9 @@ def _uses(tree: ast.Module) -> list[tuple[str, set[str]]]:
     ]
 
 
-def judge_quickly(mutant: Mutant) -> tuple[str, str]:
-    """Return the same, without validating the rest of a module that is rejected anyway."""
-    site, text, checks = mutant.site, mutant.text(), list[Check]()
+def _affected(mutant: Mutant, text: str, budget: int) -> tuple[Check, ...]:
+    """Validate the events that reach a mutation, until the first difference."""
+    site, checks = mutant.site, list[Check]()
     callers, every = _callers(mutant.tree, site.function.name), Vocabulary.events
     one = _compiled(site.module)
     roles = tuple(r for r in one.protocol.roles if r.type.name == site.owner) or one.protocol.roles
@@ -338,12 +340,30 @@ def judge_quickly(mutant: Mutant) -> tuple[str, str]:
         if check.status == "differs":
             raise _Differs
 
-    with patch.object(Vocabulary, "events", events), suppress(_Differs):
-        validator.validate(text, structs.replace(one.protocol, roles=roles), one.model, progress=note)
-    if Validation(tuple(checks)).status in ("validated", "undecided"):
+    def query(formula: Term, effort: Effort) -> Query:
+        return Query(formula, replace(effort, budget=min(effort.budget, budget)))
+
+    protocol = structs.replace(one.protocol, roles=roles)
+    with (
+        patch.object(Vocabulary, "events", events),
+        patch.object(validator, "Query", query),
+        suppress(_Differs),
+    ):
+        validator.validate(text, protocol, one.model, progress=note)
+    return tuple(checks)
+
+
+def judge_quickly(mutant: Mutant) -> tuple[str, str]:
+    """Return the same as `judge`, without validating all of a module that is rejected anyway."""
+    text = mutant.text()
+    # A difference is confirmed by running the code, so it does not depend on the budget for proofs.
+    checks = _affected(mutant, text, budget=150_000)
+    if Validation(checks).status in ("unsupported", "undecided") and checks[-1].role:
+        checks = _affected(mutant, text, budget=sys.maxsize)
+    if Validation(checks).status in ("validated", "undecided"):
         edits = unread_parts._differences(text, ast.unparse(mutant.tree), upgrades_known=True)
-        checks = [Check("", unread_parts.NAME, "unsupported", reason) for _, reason in edits]
-    return _worst(tuple(checks)) if checks else judge(mutant)
+        checks = tuple(Check("", unread_parts.NAME, "unsupported", reason) for _, reason in edits)
+    return _worst(checks) if checks else judge(mutant)
 
 
 def _worst(checks: tuple[Check, ...]) -> tuple[str, str]:

@@ -1,0 +1,46 @@
+"""The bundled modules validate, their mutants do not, and the validator stands alone."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+
+from accordant.translation.validator import validate
+
+from benchmarks.validation_mutants import OPERATORS, judge, judge_quickly, mutants
+from tests.compiling import ROOT, compile_spec
+
+CHEAP = ("paxos", "two_phase_commit", "vector_clocks")
+NAMES = sorted(path.stem for path in (ROOT / "specs").glob("*.accord"))
+
+
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if name in CHEAP else pytest.mark.ci) for name in NAMES]
+)
+def test_a_bundled_module_validates(name):
+    compiled = compile_spec(f"specs/{name}.accord")
+    text = (ROOT / "generated" / f"{name}.py").read_text(encoding="utf-8")
+    checks = validate(text, compiled.protocol, compiled.model).checks
+    assert [check for check in checks if check.status != "validated"] == []
+    handlers = {(a.role, a.handler) for a in compiled.model.actions if a.handler and not a.skips}
+    assert handlers <= {(check.role, check.name) for check in checks}
+
+
+def test_the_validator_imports_nothing_of_the_emitter():
+    package = ROOT / "compiler/accordant/translation"
+    names = ", ".join(f"accordant.translation.{path.stem}" for path in package.glob("[a-z]*.py"))
+    script = f"import sys, {names}; print(*sys.modules)"
+    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
+    assert "accordant.translation.validator" in done.stdout.split()
+    assert [name for name in done.stdout.split() if name.startswith("accordant.emit")] == []
+
+
+@pytest.mark.ci
+def test_a_sample_of_mutants():
+    sample = mutants(["paxos", "pn_counter", "raft_election"], 30, seed=0)
+    assert {mutant.operator for mutant in sample} == set(OPERATORS)
+    verdicts = [(mutant, judge(mutant)[0]) for mutant in sample]
+    assert [m.title for m, status in verdicts if status in ("validated", "undecided")] == []
+    assert all(judge_quickly(mutant)[0] == status for mutant, status in verdicts[:10])
