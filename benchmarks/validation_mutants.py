@@ -29,8 +29,6 @@ from pathlib import Path
 from typing import Final
 from unittest.mock import patch
 
-from msgspec import structs
-
 import accordant
 from accordant import library
 from accordant.api import unread_parts
@@ -40,6 +38,7 @@ from accordant.translation.events import WRAPPERS, Event, Vocabulary
 from accordant.translation.logic import Term
 from accordant.translation.result import Check, Validation
 from accordant.translation.solver import Effort, Query
+from msgspec import structs
 
 VERDICTS: Final = ("differs", "unsupported", "undecided", "validated")
 
@@ -175,7 +174,9 @@ def _dropped_effect(site: Site) -> list[ast.AST]:
     match node := site.node:
         case ast.List(elts=parts) | ast.Call(func=ast.Name(id="persist"), args=parts):
             field = "elts" if isinstance(node, ast.List) else "args"
-            return [_changed(node, **{field: parts[:i] + parts[i + 1 :]}) for i in range(len(parts))]
+            return [
+                _changed(node, **{field: parts[:i] + parts[i + 1 :]}) for i in range(len(parts))
+            ]
         case ast.Expr(value=ast.Call(args=[ast.Name(id="writes"), *_])):
             return [ast.Pass()]
         case ast.Expr(value=ast.Call(func=ast.Attribute(value=ast.Name(id="effects")))):
@@ -257,6 +258,11 @@ class Mutant:
             return ast.unparse(part or self.tree)
         finally:
             setattr(site.parent, site.field, old)
+
+
+def bundled() -> list[str]:
+    """Return the names of the bundled modules."""
+    return sorted(path.stem for path in (library.ROOT / "specs").glob("*.accord"))
 
 
 def mutants(modules: Sequence[str], count: int, seed: int) -> list[Mutant]:
@@ -393,10 +399,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--results", type=Path, metavar="FILE")
     parser.add_argument("--quick", action="store_true")
     options = parser.parse_args(arguments)
-    bundled = sorted(path.stem for path in (library.ROOT / "specs").glob("*.accord"))
+    decide = judge_quickly if options.quick else judge
     saved, verdicts = _saved(options.results), []
-    for number, mutant in enumerate(mutants(options.modules or bundled, options.count, options.seed)):
-        status, reason = saved.get((number, mutant.title)) or (judge_quickly if options.quick else judge)(mutant)
+    sample = mutants(options.modules or bundled(), options.count, options.seed)
+    for number, mutant in enumerate(sample):
+        status, reason = saved.get((number, mutant.title)) or decide(mutant)
         if options.results and (number, mutant.title) not in saved:
             with options.results.open("a", encoding="utf-8") as file:
                 print(json.dumps([number, mutant.title, status, reason]), file=file)

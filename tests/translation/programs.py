@@ -70,7 +70,11 @@ GRAMMAR = {
     ),
     "place": (
         ["self.s", "self.t", "alias", "own"],
-        ["self.groups[<int>]", "self.groups.setdefault(<int>, set())", "(own if <bool> else alias)"],
+        [
+            "self.groups[<int>]",
+            "self.groups.setdefault(<int>, set())",
+            "(own if <bool> else alias)",
+        ],
     ),
     "set": (
         ["self.s", "self.t", "alias", "own", "frozen"],

@@ -11,7 +11,6 @@ import ast
 from itertools import islice
 
 import pytest
-
 from accordant.translation import algebra, logic
 from accordant.translation.actions import Handler
 from accordant.translation.concrete import shown

@@ -12,7 +12,6 @@ from functools import cache
 from types import SimpleNamespace
 
 import pytest
-
 from accordant.translation import logic
 from accordant.translation.builtins import Arguments
 from accordant.translation.concrete import shown, within

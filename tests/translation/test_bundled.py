@@ -6,7 +6,6 @@ import subprocess
 import sys
 
 import pytest
-
 from accordant.translation.validator import validate
 
 from benchmarks.validation_mutants import OPERATORS, judge, judge_quickly, mutants
@@ -32,7 +31,9 @@ def test_the_validator_imports_nothing_of_the_emitter():
     package = ROOT / "compiler/accordant/translation"
     names = ", ".join(f"accordant.translation.{path.stem}" for path in package.glob("[a-z]*.py"))
     script = f"import sys, {names}; print(*sys.modules)"
-    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
+    done = subprocess.run(
+        [sys.executable, "-c", script], capture_output=True, text=True, check=True
+    )
     assert "accordant.translation.validator" in done.stdout.split()
     assert [name for name in done.stdout.split() if name.startswith("accordant.emit")] == []
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pytest
-
 from accordant.translation.validator import validate
 
 from tests.compiling import compile_spec
@@ -64,7 +63,10 @@ HARMLESS = {
             "    sends.append(Send(node, Accept(self.ballot, chosen)))\nreturn sends",
         )
     ],
-    "renamed local": [("number = message.ballot", "n = message.ballot"), ("if number !=", "if n !=")],
+    "renamed local": [
+        ("number = message.ballot", "n = message.ballot"),
+        ("if number !=", "if n !="),
+    ],
     "reordered statements": [
         ("self.highest = BALLOT_ZERO", "pass"),
         before("fresh = Ballot(", "self.highest = BALLOT_ZERO"),
@@ -150,7 +152,11 @@ def test_code_outside_the_subset_is_not_validated(edits):
     assert verdict(edited(edits)).status == "unsupported"
 
 
-STALE = "was = acceptor in self.promises\n{}\n" + ADD + "\nif (acceptor in t[0]) != was:\n    return None"
+STALE = (
+    "was = acceptor in self.promises\n{}\n"
+    + ADD
+    + "\nif (acceptor in t[0]) != was:\n    return None"
+)
 SUBTLE = {
     "default of the stored writes": [
         ("Iterable[Write] = ()", "Iterable[Write] = (Write('ballot', (), Ballot(5, '')),)")
@@ -201,7 +207,8 @@ SUBTLE = {
         before(GUARD, "ballot = self.pick(ballot)"),
         before(
             "def on_prepare(",
-            "def BALLOT_ZERO(self):\n    pass\ndef pick(self, b, z=BALLOT_ZERO):\n    return max(b, z)",
+            "def BALLOT_ZERO(self):\n    pass\n"
+            "def pick(self, b, z=BALLOT_ZERO):\n    return max(b, z)",
         ),
     ],
     "built-in that is redefined later": [

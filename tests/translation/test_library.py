@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from functools import cache
 
 import pytest
-
 from accordant.emit import lists, opaque, sets, shared, values
 from accordant.translation.source import LIBRARY, fingerprint
 
