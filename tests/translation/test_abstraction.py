@@ -13,7 +13,7 @@ from itertools import islice
 import pytest
 from accordant.translation import algebra, logic
 from accordant.translation.actions import Handler
-from accordant.translation.concrete import shown
+from accordant.translation.concrete import load, shown
 from accordant.translation.confirm import Confirmation, Trial
 from accordant.translation.durability import Durability
 from accordant.translation.effects import selected
@@ -23,7 +23,7 @@ from accordant.translation.schema import Schema
 from accordant.translation.semantics import Semantics
 from accordant.translation.source import Source
 from accordant.translation.values import NONE, cases
-from accordant.translation.witness import Inexact, small_inputs
+from accordant.translation.witness import SIZES, Inexact, small_inputs
 from accordant.translation.world import World
 
 from tests.compiling import ROOT, compile_spec
@@ -36,18 +36,18 @@ OTHERS = [path for path in (*BUNDLED, "tests/specs/all_constructs.accord") if pa
 
 
 class Role:
-    def __init__(self, schema, role, code):
+    def __init__(self, schema, role, module):
         self.world = world = World(schema, role)
         self.semantics, self.vocabulary = Semantics(world), Vocabulary(world)
         self.durability = Durability(self.semantics, self.vocabulary)
         self.node = Node(self.semantics, self.vocabulary)
-        self.real = Confirmation(code, self.semantics, self.vocabulary, self.durability, self.node)
+        self.real = Confirmation(module, self.semantics, self.vocabulary, self.durability, self.node)
         axioms = (one.formula for one in schema.model.axioms if one.origin == "assumption")
         self.facts = logic.both(*world.facts, *(self.semantics.assumption(a, {}) for a in axioms))
 
     def some_input(self, *conditions):
         formula = logic.both(self.facts, *conditions)
-        return islice(small_inputs(self.world, formula, lambda: None), 1)
+        return islice(small_inputs(self.world, formula, lambda: None, SIZES), 1)
 
     def check_recovery(self):
         _, expected, present = self.durability.store()
@@ -101,8 +101,9 @@ def test_real_steps_are_the_models_and_the_predicted_ones(path):
     code, ran = compile(text, path, "exec", dont_inherit=True), []
     with session():
         schema = Schema(Source(ast.parse(text)), compiled.protocol, compiled.model)
+        module = load(code, schema.source)
         for one in compiled.protocol.roles:
-            role = Role(schema, one, code)
+            role = Role(schema, one, module)
             role.check_recovery()
             for event in role.vocabulary.events():
                 ran += role.check_steps(event)

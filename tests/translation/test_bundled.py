@@ -23,7 +23,9 @@ def test_a_bundled_module_validates(name):
     text = (ROOT / "generated" / f"{name}.py").read_text(encoding="utf-8")
     checks = validate(text, compiled.protocol, compiled.model).checks
     assert [check for check in checks if check.status != "validated"] == []
-    handlers = {(a.role, a.handler) for a in compiled.model.actions if a.handler and not a.skips}
+    handlers = {(a.role, a.handler) for a in compiled.model.actions if not a.skips}
+    handlers = {(role, name) for role, name in handlers if name.startswith("on_")}
+    assert handlers
     assert handlers <= {(check.role, check.name) for check in checks}
 
 

@@ -141,7 +141,7 @@ def test_durable_lists_restore_what_was_written():
         "for keys, old, new in _changes((), self.groups, {n: set(frozen)}, 1, frozenset()):\n"
         "    out.append((keys, frozenset(old), frozenset(new)))",
         "copy = _FrozenMap(self.d)\nself.d[n] = 7\nout += [copy, copy == self.d, copy.get(n)]",
-        "_check_opaque((n, None, frozen, self.point), 'here')",
+        "_check_opaque((n, None, frozen), 'here')",
     ],
 )
 def test_contracts_predict_the_routines(body):
