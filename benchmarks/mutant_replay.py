@@ -28,7 +28,10 @@ from accordant_runtime.simulation.campaign import Plan, simulate_seed
 from benchmarks.validation_mutants import Mutant, bundled, mutants
 
 _SEEDS: Final = 6
-_PARAMETERS: Final = {"flexible_paxos": {"q1": 2, "q2": 2}, "reliable_broadcast": {"Node": 4, "f": 1}}
+_PARAMETERS: Final = {
+    "flexible_paxos": {"q1": 2, "q2": 2},
+    "reliable_broadcast": {"Node": 4, "f": 1},
+}
 _EVENTS: Final = {
     "deliver": ("Delivered", 2),
     "request": ("Requested", 1),

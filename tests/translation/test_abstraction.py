@@ -41,7 +41,9 @@ class Role:
         self.semantics, self.vocabulary = Semantics(world), Vocabulary(world)
         self.durability = Durability(self.semantics, self.vocabulary)
         self.node = Node(self.semantics, self.vocabulary)
-        self.real = Confirmation(module, self.semantics, self.vocabulary, self.durability, self.node)
+        self.real = Confirmation(
+            module, self.semantics, self.vocabulary, self.durability, self.node
+        )
         axioms = (one.formula for one in schema.model.axioms if one.origin == "assumption")
         self.facts = logic.both(*world.facts, *(self.semantics.assumption(a, {}) for a in axioms))
 
