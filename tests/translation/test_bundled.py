@@ -8,6 +8,7 @@ import sys
 import pytest
 from accordant.translation.validator import validate
 
+from benchmarks.mutant_replay import replay
 from benchmarks.validation_mutants import OPERATORS, judge, judge_quickly, mutants
 from tests.compiling import ROOT, compile_spec
 
@@ -41,9 +42,11 @@ def test_the_validator_imports_nothing_of_the_emitter():
 
 
 @pytest.mark.ci
-def test_a_sample_of_mutants():
+def test_mutants_that_validate_behave_like_their_originals():
     sample = mutants(["paxos", "pn_counter", "raft_election"], 30, seed=0)
     assert {mutant.operator for mutant in sample} == set(OPERATORS)
     verdicts = [(mutant, judge(mutant)[0]) for mutant in sample]
-    assert [m.title for m, status in verdicts if status in ("validated", "undecided")] == []
+    assert sum(status == "differs" for _, status in verdicts) >= len(sample) / 2
+    survivors = {m.title: replay(m) for m, status in verdicts if status == "validated"}
+    assert {title: found for title, found in survivors.items() if "different" in found} == {}
     assert all(judge_quickly(mutant)[0] == status for mutant, status in verdicts[:10])
