@@ -102,6 +102,11 @@ BUGS = {
     "wrong method": ("Acceptor.on_prepare", "self.on_prepare(", "self.on_accept("),
     "timer": ("Proposer.on_request_propose", "150, 300", "150, 301"),
     "tuple for a ballot": ("Proposer.on_request_propose", "fresh = Ballot(", "fresh = ("),
+    "effect that holds its list": (
+        "Proposer.on_promise",
+        BROADCAST,
+        "sends = []\nsends.append(Send(acceptor, Accept(self.ballot, sends)))\nreturn sends",
+    ),
     "change of a copy": ("Proposer.on_promise", ADD, "set(self.promises).add(acceptor)"),
     "change of a default": ("Learner.on_accepted", "votes.setdefault(", "votes.get("),
     "change through an alias": (
@@ -129,6 +134,13 @@ def test_a_dropped_copy_is_found(path, old, new):
     found = verdict(edited([(old, new)], path), path)
     lines = [line for check in found.checks if check.difference for line in check.difference.code]
     assert any("holds the mutable" in line for line in lines), found
+
+
+@pytest.mark.ci
+def test_a_set_that_is_recovered_as_a_frozenset_is_found():
+    path, stored = "specs/two_phase_commit.accord", "cast(frozenset[Transaction], write.value)"
+    found = verdict(edited([(f"set({stored})", stored)], path), path)
+    assert [c.title for c in found.checks if c.status == "differs"] == ["Coordinator.recovery"]
 
 
 OUTSIDE = {
@@ -162,6 +174,18 @@ SUBTLE = {
         ("Iterable[Write] = ()", "Iterable[Write] = (Write('ballot', (), Ballot(5, '')),)")
     ],
     "default of the answers": [("answers: Answers = NO_ANSWERS", "answers: Answers")],
+    "default of another parameter": [("Answers = NO_ANSWERS", "Answers, other=NO_ANSWERS")],
+    "slot that is named like a cache": [
+        defining(
+            "class Box:\n    __slots__ = ('a_whole',)\n"
+            "    def __init__(self):\n        self.a_whole = []"
+        ),
+        before(
+            GUARD,
+            "box = Box()\nany(box.a_whole.append(1) is None for _ in (1, 2))\n"
+            "if len(box.a_whole) == 1:\n    return None",
+        ),
+    ],
     "generator that stops early": [
         (
             "*broadcast(self.cluster.learner, Accepted(ballot, value)),",
