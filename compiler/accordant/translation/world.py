@@ -27,6 +27,8 @@ from accordant.translation.values import (
     Product,
     Set,
     Value,
+    cases,
+    choice,
     frozen,
     is_none,
     substituted,
@@ -163,6 +165,9 @@ def entry_type(type_: Type) -> Type:
 
 def abstract(value: Value, type_: Type, absent: Value) -> Value:
     """Return a variable as the model has it: a `dict` becomes a function, `absent` by default."""
+    if isinstance(type_, SetType) and len(cases(value)) > 1:  # on some paths it is no `set`
+        (condition, first), *others = cases(value)
+        return merge(condition, frozen(first), abstract(choice(others), type_, absent))
     if not depth_of(type_):
         return frozen(value)
     assert isinstance(type_, MapType)
