@@ -41,6 +41,13 @@ _OPTIONS: Final = 200
 """With more possible picks than this, a difference is not confirmed."""
 
 
+class _Writes:
+    """Stands among the model's effects for the writes, whose form is the code's choice."""
+
+    def __repr__(self) -> str:
+        return "Persist(…)"
+
+
 class Confirmation:
     """Looks for differences in the class of one role."""
 
@@ -289,6 +296,7 @@ class Trial:
         """Take a step, and compare it with each that the model allows."""
         node = self.prepared_node()
         before = self.state(node)
+        exactly = {name: shown(value) for name, value in self._values(node).items()}
         call, result, error = self.run(event, node, direct)
         after = self.state(node)
         self._given.integers.update(v for v in within(result) if type(v) is int)
@@ -305,12 +313,13 @@ class Trial:
             )
             if same and state == after and not problems:
                 return None
-            model = model or _lines(before, state, due)
+            writes = any(state[name] != before[name] for name in self._of.durability.variables)
+            model = model or _lines(before, state, [_Writes(), *(due or ())] if writes else due)
         assert model is not None
         if any(problem.startswith("after a restart") for problem in problems):
             model.append("after a restart, the durable variables have their new values")
         code = _lines(before, after, result)[: -1 if error else None]
-        return self._difference(before, call, code + problems, model)
+        return self._difference(exactly, call, code + problems, model)
 
     def _allowed(
         self, event: Event, handlers: Sequence[Handler], effects: Sequence[Any]

@@ -353,7 +353,8 @@ def _mutate(
         case Sequence() | Stream(journal=False), "extend", (other,):
             machine.update(target, "append", Stream(kept(machine, other)))
         case _:
-            raise Unsupported(f"the method `{name}` is outside the subset of Python", foreign=True)
+            reason = f"this call of the method `{name}` is outside the subset of Python"
+            raise Unsupported(reason, foreign=True)
     return None
 
 
