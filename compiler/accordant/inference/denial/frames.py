@@ -49,7 +49,7 @@ _CONTENT = 8
 one witness in a chain of them."""
 
 _STORED = 5
-"""What it costs more to relate a quorum to an entry that a node stores."""
+"""What it costs more to relate a quorum to an entry that a node stores, or only to its epoch."""
 
 _WAYS = 16
 """Ways at most to apply one symbol to the terms of a frame."""
@@ -279,6 +279,7 @@ class Frame:
             yield atom, self._add(atom, 5, ODD, True), 0
         for formula in dict.fromkeys(self._quorums()):
             price = 4 + _STORED * any(s.held and len(s.variables) > 1 for s in self.subjects)
+            price += _STORED * (len(free_variables(formula)) == 1)
             yield formula, self._add(formula, price, joins=QUORUM), 0
 
     def _both(

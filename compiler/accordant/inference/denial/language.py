@@ -150,9 +150,10 @@ class Language:
                     own = (prices[subject][row] for subject, row in zip(shape, rows, strict=True))
                     base = _price(shape) + sum(own)
                     cheapest[mask, terms] = min(base, cheapest.get((mask, terms), base))
+            allowed = [o for o in self._origins[frame] if not plain or o.origin.atom is None]
             costs = frame.prices(relevant, _UNREAD)
             for (mask, terms), base in sorted(cheapest.items(), key=lambda item: item[1]):
-                for origins in (None, *(() if plain else self._origins[frame])):
+                for origins in (None, *allowed):
                     guess = partial(self._best, frame, origins, state, mask, terms, costs)
                     if best := self._true_guess(partial(guess, below - base), known):
                         cost, lemma = best
@@ -196,7 +197,7 @@ class Language:
         for guards, match in origins.violated(state, mask, terms) if below > _ORIGIN - 4 else ():
             cost = _ORIGIN + sum(costs[i] for i in _bits(guards)) - min(4, match.bit_count())
             cost += 2 * (len(origins.origin.conditions) > 1) + (origins.origin.atom is None)
-            cost += _INDIRECT * (not match & origins.near)
+            cost += _INDIRECT * (origins.origin.atom is not None and not match & origins.near)
             if cost < below:
                 found.append((cost, _Source(frame, guards, origins, match)))
         return min(found, key=lambda pair: pair[0], default=None)

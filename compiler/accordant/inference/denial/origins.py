@@ -19,8 +19,8 @@ from accordant.model.term import Equal, Not, Sort, Term, Var
 
 Matches = frozenset[int]
 
-_GUARDS = 2
-"""Literals at most under which a record has an origin."""
+_GUARDS = 3
+"""Literals at most under which a record has an origin. All but one are states, or compare nodes."""
 
 
 class Origins:
@@ -88,6 +88,12 @@ class Origins:
         """Yield the fewest guards and a match that all known bindings have, and this one lacks."""
         here, guards = self.matches(state, terms), mask & self.frame.guards
         absent = {term for term, value in zip(self.frame.terms, terms, strict=True) if value < 0}
+        subject = self.frame.subjects[0]
+        asked = (v for a in subject.extensions if a.symbol.is_history for v in a.arguments)
+        own = {*asked}.difference(subject.variables)  # the request has origins of its own
+        absent.update(
+            t for v, t in zip(subject.columns, self.frame.columns, strict=True) if v in own
+        )
         present = sum((term not in absent) << i for i, (_, term) in enumerate(self._pairs))
         every = self._under(guards)
         if every is not None and not any(self._lacking(every, present, here)):
@@ -97,7 +103,7 @@ class Origins:
             found = [
                 (chosen, match)
                 for chosen in map(sum, combinations(bits, count))
-                if count < 2 or chosen & self._light
+                if (chosen & ~self._light).bit_count() <= 1
                 for match in self._lacking(self._under(chosen) or (), present, here)
             ]
             if found:

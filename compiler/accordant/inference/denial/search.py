@@ -44,6 +44,9 @@ _SPARED = 2
 _SHORTCUTS = 16
 """Lemmas at most that are found to shorten the proof of one obligation."""
 
+_GIVEN = 40
+"""Hypotheses from which on no more are added one at a time."""
+
 _HUNT = 4
 """The most effort to refute a lemma before another one is found for its sake."""
 
@@ -183,19 +186,22 @@ class DenialSearch(Search):
         # A new solver is much quicker than one that has seen all lemmas.
         steps = Steps(self.steps.model, self.steps.transition.scope, self.steps.deadline)
         given = self._least(claim, action, steps)
-        while not proofs.again(claim, given, argument.plain):
+        while not proofs.again(claim, given, ()):
             if proofs.undecided is not None or (found := proofs.breaking()) is None:
                 break
             lacking = next(self._language.against(found, given), None)
-            if lacking is None or lacking not in attempts.given(claim):
+            if lacking is None:
                 return False
+            if len(given) >= _GIVEN:
+                break
             given.append(lacking)
         else:
             return self._keep_core(claim)
-        if proofs.insist(long=False, spare=True):
-            return self._keep_core(claim)
         shorter = self._shortcut(claim, action, steps)
-        if shorter is not None and self._proves(claim, shorter, ()):
+        for some in (given,) if shorter is None else (shorter, given):
+            if self._proves(claim, some, argument.plain if some is given else ()):
+                return True
+        if self._completes(claim, shorter or given):
             return True
         if action not in self._hard[claim]:
             self._hard[claim][action] = None
@@ -213,6 +219,22 @@ class DenialSearch(Search):
         proofs = self.proofs
         proved = proofs.again(claim, given, spare) or proofs.insist(long=False, spare=True)
         return proved and self._keep_core(claim)
+
+    def _completes(self, claim: Claim, given: list[Claim]) -> bool:
+        """Add lemmas that exclude the prover's partial models, until it proves the obligation.
+
+        That helps where every finite instance keeps a claim, say by a greatest term among nodes.
+        """
+        plain = self.argument.plain
+        for _ in range(_UNDECIDED):
+            if self.proofs.again(claim, given, plain):
+                return self._keep_core(claim)
+            found = self.proofs.breaking()
+            lemma = found and next(self._language.against(found, [*given, *plain]), None)
+            if lemma is None:
+                break
+            given = [*given, lemma]
+        return False
 
     def _keep_core(self, claim: Claim) -> bool:
         """Go on giving a claim the lemmas with which an obligation was just proved."""
