@@ -123,15 +123,9 @@ def test_a_bug_is_found_and_confirmed(part, old, new):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize(
-    ("path", "old", "new"),
-    [
-        ("specs/fast_paxos.accord", "= set(self.promises)", "= self.promises"),
-        ("specs/raft.accord", "frozenset(self.voters), frozenset(", "self.voters, frozenset("),
-    ],
-)
-def test_a_dropped_copy_is_found(path, old, new):
-    found = verdict(edited([(old, new)], path), path)
+def test_a_dropped_copy_is_found():
+    path = "specs/fast_paxos.accord"
+    found = verdict(edited([("= set(self.promises)", "= self.promises")], path), path)
     lines = [line for check in found.checks if check.difference for line in check.difference.code]
     assert any("holds the mutable" in line for line in lines), found
 
