@@ -42,6 +42,7 @@ ARGUMENTS = {
     "python -m benchmarks.logs": "300",
     "python -m tests.logs.syncobj": "1 5",
     "python -m benchmarks.validation": "pn_counter",
+    "python -m benchmarks.validation_mutants --quick": "--count 10 pn_counter",
     "python -m benchmarks.editor": "--names 2",
     "python -m benchmarks.refute": "limiter_broken terms_broken",
     "python -m benchmarks.scaling": "--sizes 3",
