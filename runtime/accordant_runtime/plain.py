@@ -127,9 +127,8 @@ class PlainCodec:
         """Return the value of `shape` that `data` stands for."""
         match shape:
             case BoolShape():
-                given = (
-                    {"true": True, "false": False}.get(data, data) if type(data) is str else data
-                )
+                words = {"true": True, "false": False}
+                given = words.get(data.lower(), data) if type(data) is str else data
                 return self._codec.decode(shape, given)
             case IntShape() | IntegerShape():
                 return self._codec.decode(shape, _number(data))

@@ -50,6 +50,11 @@ def test_other_spellings() -> None:
     assert CODEC.decode_fields(ALL, other) == CODEC.decode_fields(ALL, PLAIN)
 
 
+@pytest.mark.parametrize(("text", "value"), [("True", True), ("TRUE", True), ("False", False)])
+def test_booleans_in_any_case(text: str, value: bool) -> None:
+    assert CODEC.decode_fields(ALL, PLAIN | {"last": [0, text]}).last[1] is value
+
+
 @pytest.mark.parametrize(
     ("change", "message"),
     [

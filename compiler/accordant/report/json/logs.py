@@ -36,5 +36,7 @@ def log_data(model: Model, verdict: LogVerdict) -> dict[str, Any]:
         "first": line.first,
         "allowed": list(why.allowed),
         "variables": dict(why.variables),
+        "before": dict(why.before),
+        "advice": list(verdict.advice),
         "spec": [{"place": span, "remark": name} for name, span in why.handlers],
     }

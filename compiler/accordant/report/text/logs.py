@@ -27,15 +27,16 @@ def log_lines(model: Model, verdict: LogVerdict, seconds: float) -> Iterator[str
     else:
         why = line.explanation
         if verdict.status == "deviates":
-            yield f"{model.name}: no execution of the spec explains {line.source}"
+            scope = "with the listed nodes"
+            yield f"{model.name}: no execution of the spec explains {line.source} {scope}"
         else:
             yield f"{model.name}: unknown: found no execution that explains {line.source}"
         yield from _rows("line", [line.source.text.strip()])
         yield from _rows("event", [f"{line.node}: {line.event}"])
         yield from _rows("because", verdict.bounds or [why.reason])
         yield from _rows("allowed", why.allowed)
-        state = ", ".join(f"{name} = {value}" for name, value in why.variables)
-        yield from _rows("state", [state] if state else [])
+        yield from _rows("before", _assignments(why.before))
+        yield from _rows("state", _assignments(why.variables))
         yield from _rows("handlers", [f"{name} at {span}" for name, span in why.handlers[:4]])
         gap = "" if line.first else "; the search could not decide all lines before this one"
         yield from _rows("explained", [f"{verdict.explained:,} of {count}{gap}"])
@@ -46,6 +47,14 @@ def log_lines(model: Model, verdict: LogVerdict, seconds: float) -> Iterator[str
     yield from _rows("unchecked", unchecked(model))
     yield from _rows("skipped", [plural(verdict.skipped, "other line")] if verdict.skipped else [])
     yield from _rows("warning", verdict.warnings)
+    yield from _rows("advice", verdict.advice)
+
+
+def _assignments(variables: Iterable[tuple[str, str]]) -> list[str]:
+    """Return the variables on one line if they fit, or else on one line each."""
+    texts = [f"{name} = {value}" for name, value in variables]
+    together = ", ".join(texts)
+    return [together] if 0 < len(together) <= 100 else texts
 
 
 def _rows(label: str, texts: Iterable[str]) -> Iterator[str]:

@@ -11,7 +11,13 @@ from typing import Any, Final, Literal
 from accordant.model.system import Model
 
 from accordant_runtime.checking.logs.events import MISSING, Line, Vocabulary
-from accordant_runtime.checking.logs.explain import Explanation, describe, explain, never_sent
+from accordant_runtime.checking.logs.explain import (
+    Explanation,
+    describe,
+    explain,
+    never_sent,
+    worth_logging,
+)
 from accordant_runtime.checking.logs.files import LogError, Reader, Source
 from accordant_runtime.checking.logs.nodes import Decoder, Logged, Members, by_node, find_members
 from accordant_runtime.checking.logs.search import Search, hidden_steps
@@ -61,7 +67,8 @@ class LogVerdict:
     """The result. `deviates` only if no execution explains the line; `bounds` say why `unknown`.
 
     `hidden` has the events that each role does not log, and `inferred` counts the steps without a
-    line in the execution that was found. `absent` lists the fields that no line has.
+    line in the execution that was found. `absent` lists the fields that no line has. `advice`
+    is about the roles whose number of nodes was guessed, if a line is not explained.
     """
 
     status: Literal["conforms", "deviates", "unknown"]
@@ -76,6 +83,7 @@ class LogVerdict:
     warnings: Sequence[str]
     line: Unexplained | None = None
     bounds: Sequence[str] = ()
+    advice: Sequence[str] = ()
 
 
 def check_log(
@@ -136,7 +144,17 @@ def check_log(
         _warnings(vocabulary, reader),
         found,
         bounds,
+        [] if found is None else _guessed_sizes(module, system, options),
     )
+
+
+def _guessed_sizes(module: Module, system: System, options: LogOptions) -> list[str]:
+    return [
+        f"the number of {role} nodes was guessed from the log; if there were more than "
+        f"{len(nodes)}, give it, as in --nodes {role}={len(nodes) + 1}"
+        for role, nodes in system.nodes.items()
+        if role not in module.SINGLE and role not in options.nodes
+    ]
 
 
 def _read(
@@ -209,7 +227,10 @@ def _decide(
         if search.stalled >= _STALLED and (alone := refute(line.node)) and alone[0] is line:
             break
         if search.stalled >= options.attempts + _PER_LINE * search.level:
-            bounds = [f"the search reached its limit of {options.attempts:,} steps; raise --search"]
+            events = ", ".join(worth_logging(system, line))
+            advice = f"to decide this line, also log {events}; or else " if events else ""
+            limit = f"the search reached its limit of {options.attempts:,} steps"
+            bounds = [f"{limit}; {advice}raise --search"]
             break
         if not options.goes_on(search.level, total):
             bounds = ["out of time"]

@@ -2,15 +2,33 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, assert_never
 
-from accordant.model.layout import Flat, StoredLeaf, StoredOption, StoredSet, flat_text, leaves
+from accordant.finite.integers import OTHER, lookup
+from accordant.finite.structure import Row
+from accordant.model.layout import (
+    FieldLayout,
+    Flat,
+    Stored,
+    StoredLeaf,
+    StoredMap,
+    StoredOption,
+    StoredProduct,
+    StoredSet,
+    StoredVariant,
+    VariableLayout,
+    flat_text,
+    leaves,
+    symbols_in,
+)
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, SetSort
-from accordant.model.term import BOOL, Sort
+from accordant.model.term import BOOL, Sort, Symbol
 
+from accordant_runtime.checking.abstraction import Unnamed
 from accordant_runtime.checking.logs.events import EFFECTS, MISSING, Event, Line
+from accordant_runtime.checking.logs.handlers import Handler
 from accordant_runtime.checking.logs.moves import Due, State
 from accordant_runtime.checking.logs.search import Search, path
 from accordant_runtime.checking.logs.system import System
@@ -19,18 +37,27 @@ from accordant_runtime.integers import show
 
 _SHOWN = 8
 
+_EMPTY = ("0", "false", "none", "{}", "[]")
+"""Map entries with these values are left out, unless the line mentions their key."""
+
 
 class Explanation(NamedTuple):
-    """Why a line is not explained, in one of the executions that explain all lines before it."""
+    """Why a line is not explained, in one of the executions that explain all lines before it.
+
+    `before` has the earlier values of the variables that the faulty step read and then changed.
+    """
 
     reason: str
     allowed: tuple[str, ...] = ()
     variables: tuple[tuple[str, str], ...] = ()
     handlers: tuple[tuple[str, str], ...] = ()
+    before: tuple[tuple[str, str], ...] = ()
 
 
 def _column(system: System, sort: Sort, value: Any) -> str:
     declaration = system.sorts.get(sort)
+    if isinstance(value, Unnamed) or value == OTHER:
+        return "_"
     if sort == BOOL:
         return str(value).lower()
     if isinstance(declaration, ListSort):
@@ -61,40 +88,141 @@ def _row(system: System, shape: Flat, row: Sequence[Any]) -> str:
     return flat_text(shape, [_column(system, sort, value) for sort, value in columns])
 
 
+def _field(system: System, layout: FieldLayout, value: Any) -> str:
+    if value is MISSING:
+        return "_"
+    if layout.optional:
+        return next((f"some {_row(system, layout.shape, row)}" for row in value), "none")
+    return _row(system, layout.shape, (value,) if layout.member else value)
+
+
 def describe(system: System, event: Event, fields: Sequence[Any], peers: Iterable[Any] = ()) -> str:
     """Return an event as `send Vote(term=3) to a`."""
-    parts = []
-    for layout, value in zip(event.layouts, fields, strict=True):
-        if value is MISSING:
-            text = "_"
-        elif layout.optional:
-            text = next((f"some {_row(system, layout.shape, row)}" for row in value), "none")
-        else:
-            text = _row(system, layout.shape, (value,) if layout.member else value)
-        parts.append(f"{layout.name}={text}")
+    pairs = zip(event.layouts, fields, strict=True)
+    parts = [f"{layout.name}={_field(system, layout, value)}" for layout, value in pairs]
     text = f"{event}({', '.join(parts)})" if parts else str(event)
     named = [peer for peer in dict.fromkeys(peers) if peer is not None]
     return f"{text} {'to' if event.kind == 'send' else 'from'} {_few(named)}" if named else text
 
 
-def _variables(system: System, node: NodeId) -> Iterator[tuple[str, str]]:
-    """Yield the node's scalars, options and sets."""
-    now, role = system.state.structure, system.members.roles[node]
-    for variable in next(r for r in system.model.roles if r.name == role).variables:
-        stored = variable.stored
-        if variable.kind in ("ghost", "const") or variable.name == "phase":
-            continue
-        if isinstance(stored, StoredLeaf):
-            symbol = stored.symbol
-            is_bool = symbol.result == BOOL
-            value = (node,) in now.relations[symbol] if is_bool else now.functions[symbol][node,]
-            yield variable.name, _column(system, symbol.result, value)
-        elif isinstance(stored, StoredOption | StoredSet):
-            shape = stored.content if isinstance(stored, StoredOption) else stored.element
-            rows = (row[1:] for row in now.relations[stored.symbol] if row[0] == node)
-            texts = sorted(_row(system, shape, row) for row in rows)
-            option = f"some {texts[0]}" if texts else "none"
-            yield variable.name, f"{{{_few(texts)}}}" if isinstance(stored, StoredSet) else option
+def _declared(system: System, node: NodeId) -> list[VariableLayout]:
+    role = next(r for r in system.model.roles if r.name == system.members.roles[node])
+    return [v for v in role.variables if v.kind not in ("ghost", "const") and v.name != "phase"]
+
+
+def _read_by(system: System, node: NodeId, handlers: Iterable[Handler]) -> list[VariableLayout]:
+    read = {symbol for handler in handlers for symbol in handler.reads}
+    return [v for v in _declared(system, node) if not read.isdisjoint(symbols_in(v.stored))]
+
+
+def _variables(system: System, line: Line, variables: Iterable[VariableLayout]) -> dict[str, str]:
+    """Return the current values of variables of the line's node."""
+    now, found = system.state.structure, {}
+    for variable in variables:
+        rows: dict[Symbol, list[Row]] = {}
+        for symbol in symbols_in(variable.stored):
+            table = now.relations[symbol] if symbol.result == BOOL else now.functions[symbol]
+            rows[symbol] = [row for row in table if row[0] == line.node]
+        found[variable.name] = _stored(system, line, variable.stored, (line.node,), rows)
+    return found
+
+
+def _stored(
+    system: System, line: Line, stored: Stored, at: Row, rows: Mapping[Symbol, Sequence[Row]]
+) -> str:
+    """Return the value for a node and map keys. `rows` are the rows that begin with these."""
+    now = system.state.structure
+
+    def cell(symbol: Symbol) -> Any:
+        if symbol.result == BOOL:
+            return at in now.relations[symbol]
+        return lookup(symbol, now.functions[symbol], at)
+
+    def contents(symbol: Symbol, shape: Flat) -> list[str]:
+        return sorted(_row(system, shape, row[len(at) :]) for row in rows.get(symbol, ()))
+
+    match stored:
+        case StoredLeaf():
+            return _column(system, stored.symbol.result, cell(stored.symbol))
+        case StoredVariant():
+            return _row(system, stored.shape, [cell(symbol) for symbol in stored.symbols])
+        case StoredOption():
+            return next((f"some {x}" for x in contents(stored.symbol, stored.content)), "none")
+        case StoredSet():
+            return f"{{{_few(contents(stored.symbol, stored.element))}}}"
+        case StoredProduct():
+            parts = (_stored(system, line, part, at, rows) for part in stored.parts)
+            return f"{stored.record or ''}({', '.join(parts)})"
+        case StoredMap():
+            return _map(system, line, stored, at, rows)
+    assert_never(stored)
+
+
+def _map(
+    system: System, line: Line, stored: StoredMap, at: Row, rows: Mapping[Symbol, Sequence[Row]]
+) -> str:
+    """Return a map, beginning with the keys in the line. The key `_` stands for all others."""
+    groups: dict[Row, dict[Symbol, list[Row]]] = {
+        value: {}
+        for layout, value in zip(line.event.layouts, line.fields, strict=True)
+        if layout.shape == stored.key and isinstance(value, tuple)
+    }
+    mentioned, end = set(groups), len(at) + len(leaves(stored.key))
+    for symbol in symbols_in(stored):
+        for row in rows.get(symbol, ()):
+            groups.setdefault(row[len(at) : end], {}).setdefault(symbol, []).append(row)
+    entries = {
+        key: (_row(system, stored.key, key), _stored(system, line, stored.value, at + key, own))
+        for key, own in groups.items()
+    }
+    dense = any(name == "_" and text not in _EMPTY for name, text in entries.values())
+    shown = sorted(
+        (key not in mentioned, f"{name}: {text}")
+        for key, (name, text) in entries.items()
+        if dense or key in mentioned or text not in _EMPTY
+    )
+    return f"{{{_few([entry for _, entry in shown])}}}"
+
+
+def _differences(system: System, line: Line, due: Due) -> list[str]:
+    """Return how a line differs from an effect with the same event."""
+    found = [
+        f"`{layout.name}` is {_field(system, layout, own)}, "
+        f"but the spec allows {_field(system, layout, other)}"
+        for layout, own, other in zip(line.event.layouts, line.fields, due.fields, strict=True)
+        if own is not MISSING and own != other
+    ]
+    if line.peer is not None and line.peer not in due.receivers:
+        receivers = _few(list(dict.fromkeys(due.receivers)))
+        found.append(f"the receiver is {line.peer}, but the spec allows {receivers}")
+    return found
+
+
+def worth_logging(system: System, line: Line) -> list[str]:
+    """Return the hidden events on which a line depends most directly, as "`send Vote` at Voter".
+
+    For an effect, these are the triggers of the steps that have it, and of the steps that change
+    what those read. For a receive, it is the send. Failing that, any hidden trigger may matter.
+    """
+    node, event, roles = line.node, line.event, system.members.roles
+    hidden = [
+        (other, trigger)
+        for other in roles
+        for trigger in system.handlers[roles[other]]
+        if trigger.name and not system.logged(other, trigger)
+    ]
+    own = system.handlers[roles[node]]
+    direct = [h for hs in own.values() for h in hs if (event.kind, event.name) in h.emits]
+    direct = direct if event.kind in EFFECTS else own.get(event, [])
+    read = {s for v in _read_by(system, node, direct) for s in symbols_in(v.stored)}
+    local = [(other, trigger) for other, trigger in hidden if other == node]
+    found = [(n, e) for n, e in local if any(h in direct for h in own[e])]
+    if event.kind == "receive":
+        send = system.vocabulary.event("", "send", event.name)
+        senders = (n for n in system.senders(event) if line.peer in (None, n))
+        found += [(n, send) for n in senders if not system.logged(n, send)]
+    found += [(n, e) for n, e in local if any(h.action.changed & read for h in own[e])]
+    return list(dict.fromkeys(f"`{e}` at {roles[n]}" for n, e in found or hidden))[:4]
 
 
 def never_sent(system: System, line: Line, later: bool) -> Explanation:
@@ -129,10 +257,20 @@ def explain(search: Search) -> Explanation:
     if last is not None and last.line is not None:
         step = f"`{last.event}` at {last.line.source}"
     handlers = [last.handler] if last is not None and last.handler is not None else []
+    dues, earlier = state.dues[search.moves.index[node]], dict[str, str]()
     if role not in event.roles:
         reason, handlers = f"{node} is a {role}, which has no `{event}`", []
-    elif any(due.required for due in state.dues[search.moves.index[node]]):
+    elif any(due.required for due in dues):
         reason = f"{step} has effects that {node} must log first"
+        alike = [_differences(system, line, due) for due in dues if due.event is event]
+        if closest := min(alike, key=len, default=None):
+            reason = f"{step} has this effect with other values: {'; '.join(closest)}"
+        origin = state
+        while origin.move is not last and origin.parent is not None:
+            origin = origin.parent
+        search.goto(origin.parent or origin)
+        earlier = _variables(system, line, _read_by(system, node, handlers))
+        search.goto(state)
     elif event.kind in EFFECTS:
         every = (handler for own in system.handlers[role].values() for handler in own)
         handlers = [handler for handler in every if (event.kind, event.name) in handler.emits]
@@ -148,11 +286,15 @@ def explain(search: Search) -> Explanation:
         order = system.network.order(event.name)
         link = "the network" if order is None else f"its `{order}` link"
         reason, handlers = f"{link} cannot deliver this {event.name} here", []
+    read = _read_by(system, node, handlers or system.handlers[role].get(event, []))
+    rest = [variable for variable in _declared(system, node) if variable not in read]
+    variables = _variables(system, line, [*read, *rest])
     return Explanation(
         reason,
         tuple(allowed)[: 2 * _SHOWN],
-        tuple(_variables(system, node)),
+        tuple(variables.items()),
         tuple((h.action.name, str(h.action.span)) for h in handlers if h.action.span is not None),
+        tuple((name, text) for name, text in earlier.items() if text != variables[name]),
     )
 
 
