@@ -96,6 +96,12 @@ class Frame:
             self._joins.append((-1, 2 * PLAIN + self._single))
         elif any(part.variables[0].sort in self._model.singles for part in self._parts):
             self._joins.append((-1, SAME_NODE))
+        # Beside a quorum, one record's key in another makes lemmas with long proofs.
+        foreign = {term for term in self.terms if all(term not in own for own in self._own)}
+        self._lookups = sum(
+            (not foreign.isdisjoint(subterms(literal.formula))) << number
+            for number, literal in enumerate(self.literals)
+        )
         self.masks: set[int] = set()
         self._packed, self._words = array("Q"), len(self.literals) // 64 + 1
         self._weights = array("i", (literal.weight for literal in self.literals))
@@ -333,7 +339,8 @@ class Frame:
                         if one.possible is not None:
                             more = dict(zip(rest, row, strict=True))
                             yield instantiate(one.possible, given | more)
-                if one.epoch is not None and one.current is not None:
+                two_nodes = not self._single and all(other.held for other in self.subjects)
+                if one.epoch is not None and one.current is not None and not two_nodes:
                     value = next(iter(free_variables(one.current)))
                     for term in self._applied(part, one.epoch, ()):
                         yield instantiate(one.current, {value: term})
@@ -373,10 +380,11 @@ class Frame:
         """
         compiled, out, best = library(), array("i", bytes(64)), None
         assert compiled is not None
-        truth = mask.to_bytes(8 * self._words, "little")
         for join, weight in self._joins:
             if join < 0 or mask >> join & 1:
                 given = [join] * (join >= 0)
+                usable = mask & ~self._lookups if weight == QUORUM else mask
+                truth = usable.to_bytes(8 * self._words, "little")
                 count = compiled.cheapest(
                     self._packed.buffer_info()[0],
                     len(self.masks),
