@@ -172,6 +172,7 @@ class ModelBasedTest:
     def _measure(self) -> None:
         branches, report = self._monitor.branches, self._report
         report.handled = {role: self._monitor.handled[role] for role in self._roles}
+        report.unobserved = self._monitor.unobserved
         report.branches = len(branches.targets)
         report.unreached = sorted(branches.targets - branches.reached)
 
@@ -196,6 +197,10 @@ class ModelBasedTest:
         violation = failure.violation if failure and verdict == "violation" else None
         shown = failure or report.replayed
 
+        why = "no node took a step"
+        if verdict == "unknown":
+            why = "a step could not be decided" if failure else "a timeout was never observed"
+
         def outcomes() -> list[Outcome]:
             from accordant.report.ci.runs import of_simulation
 
@@ -208,6 +213,7 @@ class ModelBasedTest:
                 seed=report.seed,
                 invariants=self._invariants,
                 handled=verdict in ("no violation", "violation"),
+                why=why,
             )
 
         def data() -> Mapping[str, object]:

@@ -24,18 +24,34 @@ class Behaviour:
     """A step of a played node in the model's terms.
 
     `done` are its messages and outputs, and `timers` are running after it, each as its `arm`. With
-    `private_timers` running, any timer of the spec may be implemented by one of them.
+    `private_timers` running, any timer of the spec may be implemented by one of them. The step
+    is the timeout of the spec's timer `fired`, or a `private_timeout`, or neither. With clocks,
+    `deadlines` say when the timers fire that it has set.
     """
 
     done: tuple[Occurrence, ...]
     timers: frozenset[Occurrence]
     private_timers: bool
     recovering: bool
+    fired: Occurrence | None = None
+    private_timeout: bool = False
+    deadlines: tuple[tuple[Occurrence, int], ...] = ()
 
 
 def visible(occurrences: Iterable[Occurrence]) -> tuple[Occurrence, ...]:
     """Return the messages and outputs."""
     return tuple(one for one in occurrences if one.kind in ("send", "output"))
+
+
+def armed_after(running: Iterable[Occurrence], due: Iterable[Occurrence]) -> set[Occurrence]:
+    """Return the timers that run after the effects `due`, each as its `arm`."""
+    armed = set(running)
+    for one in due:
+        if one.kind == "disarm":
+            armed.discard(one._replace(kind="arm"))
+        elif one.kind not in ("send", "output"):
+            armed.add(one._replace(kind="arm"))
+    return armed
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +81,5 @@ class Rules:
             if one.kind == "output" or not self.may_lose(one.name):
                 yield f"missing `{one}`"
         if not self.omissions and not behaviour.private_timers:
-            timers = (one for one in due if one.kind not in ("send", "output"))
-            for timer, kind in {one._replace(kind="arm"): one.kind for one in timers}.items():
-                if kind != "disarm" and timer not in behaviour.timers:
-                    yield f"missing `{timer}`"
+            for timer in sorted(armed_after((), due) - behaviour.timers, key=str):
+                yield f"missing `{timer}`"

@@ -28,9 +28,10 @@ from accordant_runtime.checking.monitor import Monitor
 from accordant_runtime.contract import Effects, Message, Module, NodeId, Role, links
 from accordant_runtime.playing.branches import Branches, Target
 from accordant_runtime.playing.cast import Cast
-from accordant_runtime.playing.comparison import Behaviour, Rules, visible
+from accordant_runtime.playing.comparison import Behaviour, Rules, armed_after, visible
 from accordant_runtime.playing.connection import PlayError
 from accordant_runtime.playing.node import Observation, PrivateTimer
+from accordant_runtime.playing.timers import TimerCheck, Timers, effects_of, fired_by
 from accordant_runtime.playing.values import check_value
 from accordant_runtime.simulation.workload import Application, RandomApplication
 from accordant_runtime.step import (
@@ -71,7 +72,8 @@ class _Option:
 class _Entry:
     """A step of a played node, which is the moves `begin` to `end` of the model.
 
-    It is `open` if it may have other explanations. `reached` are the branches of the present one.
+    It is `open` if it may have other explanations. `reached` are the branches of the present one,
+    and `timers` are the model's after it.
     """
 
     step: Handled
@@ -82,6 +84,7 @@ class _Entry:
     end: int = 0
     handled: bool = False
     reached: tuple[Target, ...] = ()
+    timers: Timers = field(default_factory=Timers)
 
 
 class _Undecided(Exception):
@@ -94,7 +97,7 @@ class PlayedMonitor(Monitor):
     `application` answers their questions, with `random`; `answers` has these for each of their
     steps in the run. If `undecided`, the violation is a step for which the search ran out. Over all
     runs, `handled` counts by role the played steps that ran a handler, and `branches` has their
-    coverage.
+    coverage. `unobserved` says which timeouts were left to private timers in vain.
     """
 
     def __init__(
@@ -127,6 +130,18 @@ class PlayedMonitor(Monitor):
             self._timeouts[role] += (
                 a for a in actions if trigger is system.TimedOut and not a.skips
             )
+        self._timer_check = TimerCheck(self._machine, self._timeouts)
+        self._awaited_timeouts = Counter[str]()
+        self._shown_timeouts: set[str] = set()
+
+    @property
+    def unobserved(self) -> dict[str, int]:
+        """Each `Role.timer` that was left to private timers, which never performed its timeout.
+
+        The value is how many of them fired while it was due.
+        """
+        awaited = () if self._rules.omissions else sorted(self._awaited_timeouts.items())
+        return {timer: count for timer, count in awaited if timer not in self._shown_timeouts}
 
     # --- the observer ----------------------------------------------------------------------
 
@@ -142,6 +157,7 @@ class PlayedMonitor(Monitor):
         self._log = {node: [] for node in self.cast.nodes}
         # By node, the index of the step in which the model first has a message or output.
         self._emissions: dict[NodeId, dict[Occurrence, int]] = defaultdict(dict)
+        self._armed: dict[NodeId, frozenset[Occurrence]] = defaultdict(frozenset)  # in the model
         self._awaited: dict[NodeId, type] = dict.fromkeys(code, Start)
 
     def adapted(self, step: Step) -> Step:
@@ -196,6 +212,11 @@ class PlayedMonitor(Monitor):
         for node, entries in self._log.items():
             self.handled[self._roles[node]] += sum(entry.handled for entry in entries)
             self.branches.reached.update(*(entry.reached for entry in entries))
+            for entry in entries:
+                role = self._roles[node]
+                for name in entry.timers.awaited:
+                    self._awaited_timeouts[f"{role}.{name}"] += entry.behaviour.private_timeout
+                self._shown_timeouts.update(f"{role}.{name}" for name in entry.timers.shown)
         self._log = {}
         super().end()
 
@@ -255,11 +276,20 @@ class PlayedMonitor(Monitor):
         for content in (*(getattr(e, "message", None) or e.output for e in shown), *seen.timers):
             check_value(self._types.of_class(type(content)), content, counted)
         named.sort(key=repr)  # values enter their carriers in a repeatable order
+        fired, deadlines = None, {}
+        if isinstance(step, Timeout) and not _is_private(step):
+            (fired,) = self._effects.of_code([module.Arm(step.timer, 0, 0)])
+        for effect in seen.effects if self.model.clocks is not None else ():
+            if isinstance(effect, module.Arm) and module.Arm(effect.timer, 0, 0) in named:
+                deadlines[self._effects.of_code([effect])[0]] = (step.now or 0) + effect.low
         return Behaviour(
             tuple(self._effects.of_code(shown)),
             frozenset(self._effects.of_code(named)),
             private_timers=len(named) < len(seen.timers),
             recovering=isinstance(step, Recover),
+            fired=fired,
+            private_timeout=_is_private(step),
+            deadlines=tuple(deadlines.items()),
         )
 
     def _candidates(self, step: Handled) -> list[tuple[Action, dict[Var, Hashable]]]:
@@ -286,12 +316,7 @@ class PlayedMonitor(Monitor):
         found = []
         for action, known in self._candidates(step):
             for arguments in self._machine.enabled(action, self._now, known):
-                values = tuple(arguments[parameter] for parameter in action.parameters)
-                due = tuple(
-                    Occurrence(compiled.effect.kind, compiled.effect.name, fields, receiver)
-                    for compiled in self._machine.effects(action)
-                    for fields, receiver in compiled(self._now, values)
-                )
+                due = effects_of(self._machine, action, arguments, self._now)
                 found.append(_Option(action, arguments, due))
         idle = not found or _is_private(step) or self._may_ignore(step)
         return [*found, _Option()] if idle else found
@@ -311,12 +336,46 @@ class PlayedMonitor(Monitor):
             (option, list(self._rules.differences(entry.behaviour, option.due, earlier)))
             for option in self._steps(entry.step)
         ]
+        for option, differences in judged:
+            differences += [] if differences else self._timer_differences(entry, option)
         unfit = {_but_for_answers(option, asked) for option, differences in judged if differences}
         for option, differences in judged:
             if not differences and option.action and _but_for_answers(option, asked) in unfit:
                 names = [c.name for c in option.action.choices if c.kind == "ask"]
                 differences += [f"missing `ask {name}`" for name in names if name not in asked][:1]
         return judged
+
+    def _running_after(self, entry: _Entry, option: _Option) -> set[Occurrence]:
+        """Return the timers that run in the model after an explanation of a node's next entry."""
+        fired = fired_by(option.action, option.arguments)
+        if fired is None and self.model.clocks is None:  # then an ignored timeout is no action
+            fired = entry.behaviour.fired
+        before = () if entry.behaviour.recovering else self._armed[entry.step.node]
+        return armed_after((timer for timer in before if timer != fired), option.due)
+
+    def _timer_differences(self, entry: _Entry, option: _Option) -> list[str]:
+        """Return the timers that the code has lost, or has set too short, if it took this step."""
+        node, did = entry.step.node, entry.behaviour
+        role, absent = self._roles[node], set[Occurrence]()
+        if not self._rules.omissions and not did.private_timers:
+            absent = self._running_after(entry, option) - did.timers
+        if not absent and not did.deadlines:
+            return []
+        for action in self._timeouts[role] if absent else ():
+            self._abstraction.provide(picked(action), node)
+        change: Mapping[Symbol, Change] = {}
+        if option.action is not None:
+            change = self._machine.changes(option.action, self._now, option.arguments)
+        undo = self._state.inverse(change)
+        self._state.move(change)
+        try:
+            lost = self._timer_check.settled(role, node, absent, did, self._now).lost
+            early = list(self._timer_check.early(role, node, did, self._now))
+        finally:
+            self._state.move(undo)
+        return early + sorted(
+            f"missing `{timer}`: the spec's timer is still running" for timer in lost
+        )
 
     def _options(self, entry: _Entry) -> Iterator[_Option]:
         """Yield the explanations of an entry, those that account for most of it first."""
@@ -335,7 +394,10 @@ class PlayedMonitor(Monitor):
         for option in self._steps(entry.step):
             part = Counter(visible(option.due))
             if part <= done and any(one not in earlier for one in part):
-                first = replace(entry.behaviour, done=tuple(part.elements()))
+                # The code's timers are compared after the last part.
+                first = replace(
+                    entry.behaviour, done=tuple(part.elements()), private_timers=True, deadlines=()
+                )
                 self._commit(replace(entry, behaviour=first), [option])
                 rest = replace(entry.behaviour, done=tuple((done - part).elements()))
                 return replace(entry, behaviour=rest)
@@ -375,6 +437,13 @@ class PlayedMonitor(Monitor):
                 self._abstraction.move(action, arguments, change)
             self._count_on(arguments, change)
         entry.end = len(self._abstraction.moves)
+        running, did = self._running_after(entry, option), entry.behaviour
+        timers = self._timer_check.settled(
+            self._roles[step.node], step.node, running, did, self._now
+        )
+        if did.private_timeout and visible(option.due) and (fired := fired_by(action, arguments)):
+            timers = replace(timers, shown=timers.shown | {fired.name})
+        entry.timers, self._armed[step.node] = timers, timers.running
         for one in visible(option.due):
             self._emissions[step.node].setdefault(one, index)
         return change
@@ -465,6 +534,7 @@ class PlayedMonitor(Monitor):
     def _rewind(self, node: NodeId, index: int, moves: int) -> None:
         self._abstraction.rewind(moves)
         self._emissions[node] = {k: v for k, v in self._emissions[node].items() if v < index}
+        self._armed[node] = self._log[node][index - 1].timers.running if index else frozenset()
 
     def _search(
         self, log: Sequence[_Entry], between: Sequence[Sequence[Move]], first: int
@@ -490,6 +560,7 @@ class PlayedMonitor(Monitor):
             overlay = before.copy()
             overlay.update((one, True) for one in visible(option.due))
             _note(overlay, self._apply(log[index], index, option, checked=False))
+            overlay["timers"] = self._armed[node]
             for move in between[index]:
                 if (change := self._redo(move)) is None:
                     break

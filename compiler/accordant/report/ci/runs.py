@@ -127,11 +127,13 @@ def of_simulation(
     seed: int | None = None,
     invariants: bool = True,
     handled: bool = True,
+    why: str = "no node took a step",
 ) -> list[Outcome]:
     """Return the outcomes of `simulate`.
 
     `steps` lead to the violation, if there is one; `seed`: where it was found. Without a model,
-    nothing was checked but the code itself. `handled`: whether any handler took a step.
+    nothing was checked but the code itself. `handled`: whether any handler took a step;
+    if it is false, `why` is the reason that is reported.
     """
     broken = None
     if violation is not None:
@@ -146,14 +148,14 @@ def of_simulation(
 
     def judge(claim: Property) -> tuple[Result, str]:
         if not handled:
-            return "unknown", f"{claim.name} was not checked: no node took a step"
+            return "unknown", f"{claim.name} was not checked: {why}"
         return "passed", "not violated in any step that was simulated"
 
     claims = iter(()) if model is None else _claims_of(model, invariants=invariants)
     outcomes = list(_judged(path, claims, broken, judge))
     if broken is None:
         judged: Result = "passed" if handled else "unknown"
-        message = "no violation" if handled else "nothing checked: no node took a step"
+        message = "no violation" if handled else f"nothing checked: {why}"
         outcomes.append(Outcome(path, "conformance", protocol, judged, message))
     return outcomes
 

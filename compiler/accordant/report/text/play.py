@@ -25,7 +25,9 @@ class PlayReport:
 
     `executions` are the spec's scenarios and counterexamples that ran; for the `unavailable` ones
     no schedule was found. `origin` and `seed` are those of the last run, which is the `failure` if
-    there is one. A `flaky` failure did not recur when its schedule was replayed.
+    there is one. A `flaky` failure did not recur when its schedule was replayed. The
+    `unobserved` timers were left to private timers, which never performed them; each has the
+    number of private timeouts while it was due.
     """
 
     players: Mapping[str, str]
@@ -47,12 +49,15 @@ class PlayReport:
     flaky: bool = False
     saved: Path | None = None
     command: str | None = None
+    unobserved: Mapping[str, int] = field(default_factory=dict)
 
     @property
     def verdict(self) -> Literal["no violation", "violation", "nothing checked", "unknown"]:
         """The status of the result. A played role that never ran a handler does not pass."""
         if self.failure is not None:
             return "unknown" if self.failure.undecided else "violation"
+        if any(self.unobserved.values()) and self.replayed is None:  # a replay may end too soon
+            return "unknown"
         checked = any if self.replayed is not None else all
         return "no violation" if checked(self.handled.values()) else "nothing checked"
 
@@ -71,6 +76,19 @@ def play_lines(module: Module, report: PlayReport) -> Iterator[str]:
             yield f"  skipped   {plural(skipped, 'step')} that this code does not make possible"
     failure = report.failure
     if failure is None:
+        for timer, count in report.unobserved.items():
+            fired = plural(count, "private timeout")
+            yield f"  not seen  timeout {timer}: {fired} while it was due"
+        timers = ", ".join(report.unobserved)
+        if timers and report.verdict == "no violation":
+            yield f"no violation, but the timeout of {timers} was never observed"
+            return
+        if report.verdict == "unknown":
+            yield (
+                f"unknown: the code may never perform the timeout of {timers}; "
+                "set the spec's timer, run more --steps, or pass --allow-omissions"
+            )
+            return
         idle = ", ".join(role for role, count in report.handled.items() if not count)
         checked = report.verdict == "no violation"
         yield "no violation" if checked else f"nothing checked: no played {idle} ran a handler"
@@ -132,6 +150,7 @@ def play_data(module: Module, report: PlayReport) -> dict[str, Any]:
         "unreached": [
             {"handler": t.handler, "line": t.line, "text": t.text} for t in report.unreached
         ],
+        "unobserved_timeouts": dict(report.unobserved),
         "violation": violation
         and {"seed": report.seed, "origin": report.origin, **violation_data(violation)},
         "flaky": report.flaky,
