@@ -100,7 +100,7 @@ def test_the_written_invariants_are_proved(name):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("name", ["read_index", "terms"])
+@pytest.mark.parametrize("name", ["read_index", "terms", "high_watermark"])
 def test_it_is_proved_from_safety_alone(name):
     one = without_invariants(name)
     assert verdict(one, infer(one.model)) == "proved"
