@@ -229,8 +229,9 @@ class DenialSearch(Search):
         for _ in range(_UNDECIDED):
             if self.proofs.again(claim, given, plain):
                 return self._keep_core(claim)
-            found = self.proofs.breaking()
-            lemma = found and next(self._language.against(found, [*given, *plain]), None)
+            if (found := self.proofs.breaking()) is None:
+                break
+            lemma = next(self._language.against(found, [*given, *plain]), None)
             if lemma is None:
                 break
             given = [*given, lemma]
