@@ -56,6 +56,7 @@ from accordant.translation.values import (
     EMPTY_SET,
     NONE,
     NOTHING,
+    UNSORTED,
     Atom,
     Choice,
     Constant,
@@ -567,7 +568,7 @@ def items_of(value: Value) -> Items:
             return (Loop(value.variables, inside, (Item(TRUE, value.element),), ordered=True),)
         case Set() | Map():
             each = (Item(TRUE, key_of(value)),)
-            return guarded(TRUE, (Loop(value.variables, value.condition, each),))
+            return guarded(TRUE, (Loop(value.variables, value.condition, each, sorting=UNSORTED),))
     raise Unsupported("iteration over a value that is no collection")
 
 

@@ -283,6 +283,8 @@ def _extreme(
                     logic.substitute(inside, other), beats(substituted(key, other), key)
                 )
                 unbeaten = negate(logic.exists(other.values(), beaten))
+                if "key" in keywords and whole is arguments[0]:
+                    machine.in_order(loop)
                 return machine.chosen(replace(loop, condition=inside), element, unbeaten)
         raise Unsupported(f"this use of `{name}`")
 

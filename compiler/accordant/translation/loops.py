@@ -19,6 +19,7 @@ from accordant.translation.heap import Change, Heap, changed
 from accordant.translation.logic import BOOL, FALSE, TRUE, Row, Symbol, Term, both, either, negate
 from accordant.translation.source import Unsupported
 from accordant.translation.values import (
+    UNSORTED,
     Item,
     Items,
     Loop,
@@ -36,6 +37,8 @@ from accordant.translation.values import (
 )
 
 Visit = Callable[[Value], None]
+
+UNREPEATABLE = "the result depends on the order of a set or dict; use `sorted(…, key=repr)`"
 
 
 @dataclass(frozen=True, slots=True)
@@ -199,9 +202,13 @@ class Machine(Heap):
         from all others that are not made in the same order.
         """
         mark = self._some(())
-        if loop.sorting:
+        if loop.sorting not in ("", UNSORTED):
             mark = self._marks.setdefault((loop.sorting, end), logic.constant("some", BOOL))
         return substituted(value, logic.choose(loop.variables, loop.condition, both(extra, mark)))
+
+    def in_order(self, loop: Loop) -> None:
+        """Note that a result depends on the order of a loop."""
+        self.fault(TRUE if loop.sorting == UNSORTED else FALSE, "unsupported", UNREPEATABLE)
 
     def note_choice(self, name: str, value: Value) -> None:
         """Record a value that may be what the model picks. It is a hint, and is not trusted."""

@@ -30,6 +30,7 @@ from accordant.translation.values import (
     Object,
     Product,
     Reference,
+    Set,
     Stream,
     Value,
     is_none,
@@ -147,10 +148,20 @@ class Node:
         return self._attempt(run)
 
     def rebuilt(self, value: Value) -> Run:
-        """Run the constructor of a record's class on its fields."""
+        """Run the constructor of a record's class on its fields, with mutable sets and maps."""
         assert isinstance(value, Product)
-        class_, given = Constant(value.class_), Arguments.of(*value.parts)
-        return self._attempt(lambda one: Run((), one.snapshot(one.call(class_, given)), {}, TRUE))
+
+        def run(interpreter: Interpreter) -> Run:
+            fields = (
+                interpreter.allocate(replace(part, mutable=True))
+                if isinstance(part, Set | Map)
+                else part
+                for part in value.parts
+            )
+            made = interpreter.call(Constant(value.class_), Arguments.of(*fields))
+            return Run((), interpreter.immutable(made), {}, TRUE)
+
+        return self._attempt(run)
 
     def step(self, event: Event, direct: bool = False) -> Run:
         """Run `step`, or if `direct` the method for the event."""

@@ -13,13 +13,16 @@ from accordant.translation.durability import Durability
 from accordant.translation.effects import same_effects, selected
 from accordant.translation.events import Event, Vocabulary
 from accordant.translation.logic import FALSE, TRUE, Term, any_of, both, implies, negate
+from accordant.translation.loops import UNREPEATABLE
 from accordant.translation.nodes import Run
 from accordant.translation.paths import Fault
 from accordant.translation.semantics import Semantics
 from accordant.translation.source import Unsupported
 from accordant.translation.values import (
     NOTHING,
+    UNSORTED,
     Items,
+    Loop,
     Product,
     Sequence,
     Stream,
@@ -91,6 +94,11 @@ class Obligations:
         effects, listed = _effects(run.result)
         goals = [
             Goal("whether the event is accepted", listed),
+            Goal(
+                UNREPEATABLE,
+                negate(_unsorted(effects)),
+                Fault(TRUE, "unsupported", UNREPEATABLE, None),
+            ),
             *self._variables(run, step.variables),
             *_guarded("the writes", lambda: self._durability.written(effects, step.variables)),
             *_guarded("the effects", lambda: same_effects(self._vocabulary, effects, step.effects)),
@@ -135,6 +143,17 @@ class Obligations:
             *self._variables(run, self._semantics.before),
         ]
         return [Goal(goal.subject, implies(asks, goal.formula), goal.fault) for goal in goals]
+
+
+def _unsorted(items: Items) -> Term:
+    """Return that a loop whose order differs between processes has effects."""
+    return any_of(
+        any_item((item,))
+        if item.sorting == UNSORTED
+        else logic.exists(item.variables, both(item.condition, _unsorted(item.items)))
+        for item in items
+        if isinstance(item, Loop)
+    )
 
 
 def _faults(run: Run) -> list[Goal]:

@@ -15,6 +15,7 @@ from accordant.translation.source import Unsupported
 from accordant.translation.values import (
     NONE,
     NOTHING,
+    UNSORTED,
     Atom,
     Constant,
     Item,
@@ -218,6 +219,7 @@ def _element(machine: Machine, content: Value, at: Term) -> Value:
         ):
             machine.need(functions.truth(content), "IndexError")
             there = replace(loop, condition=both(loop.condition, only.condition))
+            machine.in_order(loop)
             found = machine.chosen(there, only.value, end=known)
             machine.note_choice("", found)
             return found
@@ -381,4 +383,4 @@ def _entries(machine: Machine, subject: Value, name: str) -> Items:
     key = algebra.key_of(content)
     value = _entry(machine, subject, content, key)
     each = {"keys": key, "values": value, "items": Product((key, value))}[name]
-    return (Loop(content.variables, content.condition, (Item(TRUE, each),)),)
+    return (Loop(content.variables, content.condition, (Item(TRUE, each),), sorting=UNSORTED),)

@@ -106,7 +106,7 @@ class Loop:
     """The `items`, once for each value of the variables that satisfies the condition.
 
     If it is `ordered` there is one integer, which ascends. Otherwise the order is unknown, but
-    loops with the same `sorting` take rows in the same order.
+    loops with the same `sorting` take rows in the same order, unless that is `UNSORTED`.
     """
 
     variables: Row
@@ -163,6 +163,8 @@ Value: TypeAlias = (
 Collection: TypeAlias = Sequence | Set | Map | Stream
 _Binder = TypeVar("_Binder", bound=Sequence | Set | Map | Loop)
 
+UNSORTED: Final = "unsorted"
+"""The order of a set or dict, which differs between processes."""
 NOTHING: Final = Choice(())
 """The value at a place that is never read, such as the element of an empty list."""
 NONE: Final = Constant(None)
