@@ -113,7 +113,7 @@ class TimerCheck:
     def early(self, role: str, node: NodeId, did: Behaviour, state: Structure) -> Iterator[str]:
         """Yield the timers that a step has set to fire before their deadlines in `state`."""
         for timer, fires in did.deadlines:
-            key = (node, *chain.from_iterable(timer.fields))
+            key = (node, *_columns(timer))
             for row in state.relations[self._deadlines[role, timer.name]]:
                 if row[:-1] == key and isinstance(row[-1], int) and fires < row[-1]:
                     yield f"`{timer}` fires {row[-1] - fires} ms earlier than the spec allows"
@@ -129,8 +129,15 @@ class TimerCheck:
         """Yield the effects of each step for a timeout, and whether it changes the state."""
         for probe, variables in self._probes[role, timer.name]:
             known: dict[Var, Hashable] = {probe.node: node}
-            known.update(zip(variables, chain.from_iterable(timer.fields), strict=True))
+            known.update(zip(variables, _columns(timer), strict=True))
             for arguments in self._machine.enabled(probe, state, known):
                 changes = self._machine.changes(probe, state, arguments).values()
                 changed = any(change.gained or change.lost or change.put for change in changes)
                 yield effects_of(self._machine, probe, arguments, state), changed
+
+
+def _columns(timer: Occurrence) -> Iterator[Hashable]:
+    """Yield the columns of a timer's fields, each of which is a row."""
+    for row in timer.fields:
+        assert isinstance(row, tuple)
+        yield from row
