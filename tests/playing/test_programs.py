@@ -13,6 +13,8 @@ import accordant
 import pytest
 from accordant.command.main import main
 
+from tests.command.running import hear_interrupts
+
 PROGRAM = """
 import json, os, subprocess, sys, time
 
@@ -127,7 +129,9 @@ def test_a_signal_ends_the_program_too(command, number, tmp_path):
     arguments = command("Prepare", f"open({str(hanging)!r}, 'w'); time.sleep(600)")
     accordant_ = [sys.executable, "-m", "accordant", *arguments, "--play-timeout", "600"]
     environment = {**os.environ, "TMPDIR": str(tmp_path)}
-    with subprocess.Popen(accordant_, env=environment, stderr=subprocess.DEVNULL) as process:
+    with subprocess.Popen(
+        accordant_, env=environment, stderr=subprocess.DEVNULL, preexec_fn=hear_interrupts
+    ) as process:
         try:
             eventually(hanging.exists)
             process.send_signal(number)
