@@ -8,6 +8,7 @@ Recovery is right if, from any such store, the constructor gives what a crash le
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import partial
 
 from accordant.model import layout, system
 from accordant.translation import algebra, functions, logic
@@ -80,9 +81,12 @@ class Durability:
         strays = selected(tuple(writes), lambda write: self._name(write) not in self.variables)
         yield "which variables are written", negate(any_item(strays))
         for name, variable in self.variables.items():
-            own = selected(tuple(writes), lambda write: self._name(write) == name)  # noqa: B023
+            own = selected(tuple(writes), partial(self._is_of, name))
             if own or after[name] is not self._semantics.before[name]:
                 yield f"the writes of `{name}`", self._keeps(variable, own, after[name])
+
+    def _is_of(self, variable: str, write: Value) -> bool:
+        return self._name(write) == variable
 
     def _name(self, write: Value) -> object:
         if isinstance(write, Product) and write.class_ is self._vocabulary.classes["Write"]:

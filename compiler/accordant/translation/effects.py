@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import replace
+from functools import partial
 
 from accordant.translation import algebra, logic
 from accordant.translation.events import Vocabulary
@@ -77,6 +78,10 @@ def _group(vocabulary: Vocabulary, value: Value) -> tuple[str, Hashable]:
     return group_of(vocabulary, value.class_.name, getattr(content, "class_", None))
 
 
+def _is_in(vocabulary: Vocabulary, group: tuple[str, Hashable], value: Value) -> bool:
+    return _group(vocabulary, value) == group
+
+
 def same_effects(vocabulary: Vocabulary, code: Items, model: Items) -> Iterator[tuple[str, Term]]:
     """Yield what has to hold, each with its subject in words. A free variable means any value."""
     groups = dict.fromkeys(
@@ -86,7 +91,7 @@ def same_effects(vocabulary: Vocabulary, code: Items, model: Items) -> Iterator[
     )
     messages = {type_.class_: type_ for type_ in vocabulary.messages.values()}
     for group in groups:
-        own, due = (selected(s, lambda v: _group(vocabulary, v) == group) for s in (code, model))  # noqa: B023
+        own, due = (selected(side, partial(_is_in, vocabulary, group)) for side in (code, model))
         kind, subject = group
         if kind == "ordered":
             name = subject if isinstance(subject, str) else f"operations on `{subject}`"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Final
 
 from accordant.translation import algebra, functions, logic
@@ -372,7 +373,7 @@ def kept(machine: Machine, value: Value) -> Items:
     """Return the elements of a value, for a new tuple or list."""
     items = machine.items(value)
     for _, condition, element in flattened(items):
-        machine.attempt(condition, lambda: machine.immutable(element))  # noqa: B023 (called here)
+        machine.attempt(condition, partial(machine.immutable, element))
     return items
 
 
