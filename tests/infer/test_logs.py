@@ -99,7 +99,7 @@ def test_the_written_invariants_are_proved(name):
     assert {result.status for result in report.properties} == {"proved"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow  # not `ci`: this search takes different paths in different runs
 @pytest.mark.parametrize("name", ["read_index", "terms", "high_watermark"])
 def test_it_is_proved_from_safety_alone(name):
     one = without_invariants(name)
