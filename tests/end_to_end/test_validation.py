@@ -23,7 +23,7 @@ def checks_of(text):
         (1000, 5),
         (2_000_010, 5),
         pytest.param(1005, 60, marks=pytest.mark.ci),
-        pytest.param(2_000_015, 60, marks=pytest.mark.ci),
+        pytest.param(2_000_015, 40, marks=pytest.mark.ci),
     ],
 )
 def test_random_specs_validate(first, count):

@@ -15,7 +15,7 @@ from typing import Any, Final, NoReturn
 
 from accordant.translation import algebra
 from accordant.translation.builtins import NAMES
-from accordant.translation.logic import BOOL, INT, NODE, OPAQUE, literal
+from accordant.translation.logic import BOOL, INT, NODE, OPAQUE, both, literal
 from accordant.translation.source import IMPORTS, Source, Unsupported
 from accordant.translation.types import AtomType, ProductType, Type
 from accordant.translation.values import (
@@ -28,6 +28,7 @@ from accordant.translation.values import (
     Sequence,
     Set,
     Value,
+    any_item,
     cases,
     element_at,
     substituted,
@@ -171,7 +172,8 @@ class Objects:
         """Yield the objects for items."""
         for item in items:
             if not isinstance(item, Item):
-                for row in self.given.rows(item.variables, item.condition):
+                there = both(item.condition, any_item(item.items))
+                for row in self.given.rows(item.variables, there):
                     yield from self.each(substituted_items(item.items, row))
             elif self.given.value(item.condition):
                 yield self.real(item.value)

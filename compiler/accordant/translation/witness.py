@@ -210,7 +210,7 @@ class Input:
                 yield {**own, **row}
 
     def _any(self, variable: Term, condition: Term) -> Iterable[int]:
-        """Return values to try: those in the inputs or in the formula, and their neighbours."""
+        """Return values to try: the range of those in the formula, and those in the inputs."""
         if variable.sort == NODE:
             return range(len(self.bounds.names) + 1)
         if variable.sort == OPAQUE:
@@ -219,11 +219,16 @@ class Input:
             if variable in condition.free:
                 raise Inexact
             return (0,)
-        pending, found = [condition], set(self.integers)
+        pending, found = [condition], {0}
         for term in pending:
             pending += (arg for arg in term.args if arg not in pending)
             found.update([term.data] if term.op == "literal" and term.sort == variable.sort else [])
-        return {value + step for value in found for step in (-1, 0, 1)}
+        near = {value + step for value in (*found, *self.integers) for step in (-1, 0, 1)}
+        if max(found) - min(found) <= _WIDEST:
+            return near.union(range(min(found), max(found)))
+        if any(term.op in ("<=", "mod") and variable in term.free for term in pending):
+            raise Inexact  # it may hold throughout a range between those
+        return near
 
 
 def _without_marks(extra: Term) -> Term:
