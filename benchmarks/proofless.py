@@ -53,7 +53,8 @@ def _unused(protocol: tree.Protocol) -> set[str]:
             needed.add(node.name.text)
         elif isinstance(node, _State | _Formula):
             reads.setdefault(node.name.text, set()).update(mentions(node))
-            ghosts.update([node.name.text] * isinstance(node, _State))
+            is_state = isinstance(node, _State) or getattr(node, "history", False)
+            ghosts.update([node.name.text] * is_state)
         elif isinstance(node, tree.PropertyDeclaration) and node.kind in _REQUIRED:
             needed.update(mentions(node.body))
         elif isinstance(node, tree.Handler | tree.ProcedureDeclaration):

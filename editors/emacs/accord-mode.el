@@ -22,7 +22,8 @@
               (regexp-opt '("protocol" "opaque" "ordered" "counter" "enum" "record" "message" "request"
                             "output" "ask" "parameter" "quorum" "fact" "definition" "ghost" "safety"
                             "invariant" "possible" "eventually" "role" "scenario" "state" "timer"
-                            "assume" "function" "procedure" "import" "union" "object" "linearizable")
+                            "assume" "function" "procedure" "import" "union" "object" "linearizable"
+                            "history")
                           'symbols)
               "\\s-+\\(\\sw\\(?:\\sw\\|\\s_\\)*\\)")
      (1 font-lock-keyword-face) (2 font-lock-function-name-face))

@@ -47,7 +47,7 @@ def test_every_kind_of_block_is_there() -> None:
 def test_every_word_is_in_the_grammar() -> None:
     grammar = TEXT[TEXT.index("    spec         =") :].partition("\n#")[0]
     quoted = set(re.findall(r'"([a-z]+)"', grammar))
-    quoted -= {"default", "upgrade", "upgrades", "rollback"}  # keywords only in a phrase
+    quoted -= {"default", "history", "upgrade", "upgrades", "rollback"}  # only in a phrase
     assert quoted == {*DECLARATION_WORDS, *ROLE_WORDS, *STATEMENT_WORDS, *OTHER_WORDS, *RESERVED}
 
 

@@ -23,7 +23,7 @@ from accordant.deadline import budget
 from accordant.diagnostics import Source
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_source, compile_within
-from accordant.inference.declaration import Declaration, text_of
+from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.inference.find import Found, Options
 from accordant.inference.portfolio import find_with_rivals
 from accordant.interrupts import interruptible
@@ -39,13 +39,17 @@ _REPORT_SECONDS = 10.0
 
 @dataclass(frozen=True, kw_only=True, repr=False, eq=False)
 class InferResult(Result):
-    """The result of `infer`: declarations by name, and the `reason` if they do not suffice."""
+    """The result of `infer`: declarations by name, and the `reason` if they do not suffice.
+
+    `definitions` are the histories and definitions that the `invariants` call.
+    """
 
     command = "infer"
 
     status: Literal["proved", "unknown"]
     invariants: Mapping[str, str]
     reason: str
+    definitions: Mapping[str, str] = dataclasses.field(default_factory=dict)
 
 
 def infer(
@@ -117,7 +121,8 @@ def _result(one: Compiled, found: Found, failed: Report | None) -> InferResult:
         file=Path(one.source.path),
         status="proved" if found.complete else "unknown",
         warnings=Warnings.of(one.warnings),
-        invariants={declaration.name: declaration.text for declaration in found.invariants},
+        invariants={d.name: d.text for d in claims(found.invariants)},
+        definitions={d.name: d.text for d in found.invariants if d.is_auxiliary},
         reason=found.reason,
         _views=Views(
             partial(inference_text, one, found, failed),

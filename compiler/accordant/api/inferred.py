@@ -21,7 +21,9 @@ from accordant.deadline import Deadline, time_left, unless
 from accordant.diagnostics import Source, SpecError
 from accordant.finite.successors import apply
 from accordant.frontend import Compiled, compile_source
-from accordant.inference.declaration import Declaration, text_of
+from accordant.inference.declaration import Declaration, claims, text_of
+from accordant.inference.printing.spec_names import spec_words
+from accordant.model.history import invariant_name
 from accordant.model.system import Model
 from accordant.modelcheck.background import Beside
 from accordant.modelcheck.needs import counterexample_sizes
@@ -49,7 +51,10 @@ from accordant.verdict import (
 if TYPE_CHECKING:
     from accordant.inference.find import Found
 
-_ONE = r"(#[^\r\n]*\n)?(invariant|fact) {name}:[^\r\n]*\n( [^\r\n]*\n)*"
+_ONE = (
+    r"(#[^\r\n]*\n)?((invariant|fact) {name}:|(history|definition) {name}[(:])"
+    r"[^\r\n]*\n( [^\r\n]*\n)*"
+)
 """One declaration, and nothing else."""
 
 INFER_SECONDS = 240.0
@@ -74,12 +79,17 @@ _ATTEMPT_SECONDS = 60.0
 def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     """Return the spec as it is with some invariants more; these have no place in its file.
 
-    Raises `ValueError` unless each is one invariant or fact: other text could change its claims.
+    Raises `ValueError` unless each is one invariant, fact, history or definition: other text could
+    change its claims. So could a name that the spec uses, such as that of a built-in function.
     """
     _check_single(invariants)
+    auxiliary = [declaration.name for declaration in invariants if declaration.is_auxiliary]
+    texts = (source.text for source in (one.source, *one.protocol.imports))
+    if auxiliary and (clashes := spec_words(one.model, *texts) & {*auxiliary}):
+        raise ValueError(f"the spec already uses the name {min(clashes)}")
     text = f"{one.source.text.rstrip()}\n\n{text_of(invariants)}"
     more = compile_source(Source(one.source.path, text), one.protocol.imports)
-    names = {declaration.name for declaration in invariants}
+    names = {*_claim_names(invariants)}
     asked = names | {p.name for p in one.model.properties}  # the marks' only if `one` has it
     properties = tuple(
         structs.replace(p, span=None) if p.name in names else p
@@ -91,6 +101,11 @@ def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     facts = tuple(structs.replace(f, span=None) if f.name in names else f for f in more.model.facts)
     model = structs.replace(more.model, properties=properties, facts=facts, scenarios=scenarios)
     return Compiled(one.source, one.protocol, model, one.warnings)
+
+
+def _claim_names(declarations: Sequence[Declaration]) -> tuple[str, ...]:
+    """Return the names that the properties and facts of declarations have in the model."""
+    return tuple(invariant_name(d.name) if d.is_auxiliary else d.name for d in declarations)
 
 
 def _check_single(invariants: Sequence[Declaration]) -> None:
@@ -105,7 +120,7 @@ def _check_single(invariants: Sequence[Declaration]) -> None:
 def remembered(one: Compiled, cache: Cache | None) -> tuple[Declaration, ...]:
     """Return the invariants that were found for a spec before, if it compiles with them."""
     for found in stored(one.model, cache):
-        with suppress(SpecError):
+        with suppress(SpecError, ValueError):
             extended(one, found)
             return found
     return ()
@@ -255,7 +270,7 @@ def _with_some_proved(
     if not found.invariants:
         return structs.replace(report, inferred=unfinished(one, found, report))
     open_ = [r.property.name for r in report.properties if r.status == "unknown"]
-    chosen = replace(options, only=(*open_, *(d.name for d in found.invariants)))
+    chosen = replace(options, only=(*open_, *(d.name for d in claims(found.invariants))))
     attempt = attempt_with(one, found, chosen, progress)
     report = structs.replace(report, inferred=unfinished(one, found, attempt))
     again = {r.property.name: r for r in attempt.properties if r.property.name in open_}
@@ -405,8 +420,10 @@ def _verify_with(
 ) -> Report:
     """Verify a spec with some invariants more, like any other."""
     report = verify(extended(one, invariants).model, options, progress)
-    names = tuple(declaration.name for declaration in invariants)
+    names = tuple(declaration.name for declaration in claims(invariants))
     count = sum(property_.name in names for property_ in report.model.properties)
+    there = {property_.name for property_ in report.model.properties}
+    names += tuple(n for n in _claim_names(invariants) if n in there and n not in names)
     properties = tuple(
         structs.replace(result, found=count)
         if result.property.kind == "safety" and result.status == "proved"

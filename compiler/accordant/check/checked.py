@@ -212,13 +212,17 @@ class Byzantine(Placed, frozen=True):
 
 
 class Definition(Placed, frozen=True):
-    """`definition d(a: A): formula`; calls are expanded by lowering."""
+    """`definition d(a: A): formula`; calls are expanded by lowering.
+
+    A call of a `history` is true if the body holds now or has held before.
+    """
 
     name: str
     parameters: tuple[Binding, ...]
     body: Expression
     doc: str | None
     span: Span
+    history: bool = False
 
 
 class Function(Placed, frozen=True):
@@ -686,6 +690,7 @@ class CallDefinition(Placed, frozen=True):
     arguments: tuple[Expression, ...]
     span: Span
     type: BoolType = BOOL
+    old: bool = False  # only of a history; see `Observed`
 
 
 class Call(Placed, frozen=True):

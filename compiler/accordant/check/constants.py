@@ -43,6 +43,8 @@ def _refused(node: checked.Expression) -> str | None:
             return _not_enumerable(one.binding for one in ranges if one.domain is None)
         case checked.Sent() | checked.InState() | checked.InPhase():
             return "this changes while the protocol runs"
+        case checked.CallDefinition(definition=checked.Definition(history=True)):
+            return "this changes while the protocol runs"
         case checked.Now() | checked.Deadline() | checked.Operation():
             return "this changes while the protocol runs"
         case checked.IsFaulty() | checked.Comprehension() | checked.Includes():

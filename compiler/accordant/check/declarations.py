@@ -187,7 +187,7 @@ def kind_of(declaration: Declared) -> str:
         case tree.QuorumDeclaration():
             return "a quorum"
         case tree.DefinitionDeclaration():
-            return "a definition"
+            return "a history" if declaration.history else "a definition"
         case tree.FunctionDeclaration(kind=kind):
             return "a constant" if kind == "const" else "a function"
         case tree.VariableDeclaration(kind="const"):

@@ -94,6 +94,9 @@ def check_finiteness(protocol: checked.Protocol, diagnostics: Diagnostics) -> No
     ):
         if expression is not None and not isinstance(expression, str):
             analysis.check(expression)
+    for definition in protocol.definitions:
+        if definition.history:
+            analysis.check_history(definition)
 
 
 def _check_initial(variable: checked.Variable, diagnostics: Diagnostics) -> None:
@@ -255,6 +258,20 @@ class _Analysis:
             self.require_finite(part)
         for part in walk.parts(node):
             self.check(part)
+
+    def check_history(self, history: checked.Definition) -> None:
+        """Report the parameters for which a history would have infinitely many rows."""
+        own = [p for p in history.parameters if _needs_guard(p.type)]
+        free = self._given(history.body, True, _numbers(own))
+        for one in (p for p in own if p.number in free):
+            self.diagnostics.error(
+                Code.UNGUARDED_INTEGER,
+                f"the history `{history.name}` may hold of infinitely many values of `{one.name}`",
+                one.span,
+                f"determine it in the body by an equation, a collection or a message: "
+                f"`r.x = {one.name}`, `{one.name} in s` or `sent M({one.name})`"
+                + (f"; or by two bounds: `0 <= {one.name} < len(xs)`" if one.type == INT else ""),
+            )
 
     def require_finite(self, part: checked.Expression) -> None:
         """Report a possibly infinite set where it would become part of another value."""
@@ -418,6 +435,8 @@ class _Analysis:
                 return _outside(free, inner, self._given(node.body, truth, free | inner))
             case checked.QuantifiedIn() if truth == (node.kind == "exists"):
                 return self._witnessed(node, truth, free)
+            case checked.CallDefinition() if node.definition.history:
+                return self._recorded(node, self._indexed(node, free)) if truth else free
             case checked.Call() | checked.CallDefinition() if not truth and _passes_index(node):
                 return free
             case checked.Call(value=value):
@@ -428,6 +447,16 @@ class _Analysis:
                 return free
             case _:
                 return self._atom(node, self._indexed(node, free))
+
+    def _recorded(self, call: checked.CallDefinition, free: _Names) -> _Names:
+        """Return what stays free if a history holds: it has what finitely many states gave it."""
+        parameters = call.definition.parameters
+        own = _numbers(p for p in parameters if _is_unbounded(p.type))
+        loose = self._given(call.definition.body, True, own)
+        given = zip(parameters, call.arguments, strict=True)
+        return free.difference(
+            *(self._named(a) for p, a in given if _needs_guard(p.type) or p.number not in loose)
+        )
 
     def _atom(self, node: checked.Expression, free: _Names) -> _Names:
         """Return what stays free if a condition without connectives is true."""
@@ -598,7 +627,7 @@ def conjuncts(node: checked.Expression, truth: bool) -> Iterator[_Literal]:
             yield node, truth
         case checked.Call():
             yield from conjuncts(node.value, truth)
-        case checked.CallDefinition():
+        case checked.CallDefinition() if not node.definition.history:
             yield from conjuncts(walk.expanded(node), truth)
         case checked.Logical(operator=word) if word != "iff" and truth == (word == "and"):
             yield from conjuncts(node.left, word != "or")

@@ -198,6 +198,14 @@ def call(
     place: Surroundings, node: tree.CallExpression, declaration: tree.DefinitionDeclaration
 ) -> checked.Expression:
     """Return the use of a definition."""
+    if place.mode is not Mode.FORMULA and declaration.history:
+        return place.error(
+            Code.FORMULA_IN_CODE,
+            f"`{node.function.text}` is a history, and code can't use it",
+            node.span,
+            "keep what a node has to remember in a variable",
+            (Label(declaration.name.span, "declared here"),),
+        )
     if place.mode is not Mode.FORMULA:
         return place.error(
             Code.FORMULA_IN_CODE,

@@ -34,7 +34,7 @@ from accordant.check.silent import report_silent
 from accordant.check.starvation import report_starvation
 from accordant.check.suggestions import listing
 from accordant.check.symbols import Symbols
-from accordant.check.temporal import check_handlers
+from accordant.check.temporal import check_handlers, check_history
 from accordant.check.traffic import Traffic, handling, senders, tellers
 from accordant.check.types import (
     BOOL,
@@ -455,7 +455,11 @@ class _ProtocolCheck:
         body = Expressions(self.symbols, scope, Mode.FORMULA, None).check(declaration.body, BOOL)
         check_formula_counting(body, self.diagnostics)
         self._open.pop()
-        found = checked.Definition(name, parameters, body, declaration.doc, declaration.span)
+        found = checked.Definition(
+            name, parameters, body, declaration.doc, declaration.span, declaration.history
+        )
+        if found.history:
+            check_history(found, self.diagnostics)
         self._definitions[name] = found
         return found
 

@@ -43,11 +43,39 @@ def old(place: Surroundings, argument: tree.Expression, span: Span) -> checked.E
 def _earlier(node: checked.Expression) -> checked.Expression:
     def rule(part: object) -> object:
         if isinstance(part, checked.CallDefinition):
+            if part.definition.history:
+                return replace(part, old=True)
             body = _earlier(part.definition.body)
             return replace(part, definition=replace(part.definition, body=body))
         return replace(part, old=True) if isinstance(part, checked.Observed) else part
 
     return walk.rewritten(node, rule)
+
+
+def check_history(history: checked.Definition, diagnostics: Diagnostics) -> None:
+    """Report the parameters and the parts of a body that a history can't have."""
+    for parameter in history.parameters:
+        if isinstance(parameter.type, SetType | MapType):
+            diagnostics.error(
+                Code.BAD_TEMPORAL,
+                f"a history can't have a parameter of type {parameter.type}",
+                parameter.span,
+                "record the elements one by one, as in `history had(x: T): x in s`",
+            )
+    unrecorded = (
+        *(checked.Pending, checked.PendingSum, checked.Ahead),
+        *(checked.Now, checked.Deadline, checked.Operation),
+    )
+    for part in walk.everything(history.body):
+        if isinstance(part, unrecorded):
+            diagnostics.error(
+                Code.BAD_TEMPORAL,
+                f"the history `{history.name}` can't record `{part.span.text}`",
+                part.span,
+                "a history reads variables, ghosts, `sent`, `requested` and `output`; "
+                "assign anything else to a ghost in a handler",
+            )
+            break
 
 
 def recalled(

@@ -157,7 +157,8 @@ def _of(declaration: tree.Declaration) -> Iterator[Entity]:
         case tree.ByzantineDeclaration():
             pass
         case tree.DefinitionDeclaration(name=name, parameters=parameters, body=body):
-            head = f"definition {name.text}{_fields(parameters)}:"
+            word = "history" if declaration.history else "definition"
+            head = f"{word} {name.text}{_fields(parameters)}:"
             yield _entity(declaration, Kind.DEFINITION, _with_body(head, body))
             yield from _parts(parameters, name.text)
         case tree.FunctionDeclaration():

@@ -64,7 +64,7 @@ def _kind(
         case tree.QuorumDeclaration():
             return types.SymbolKind.Array, "quorum"
         case tree.DefinitionDeclaration():
-            return types.SymbolKind.Function, "definition"
+            return types.SymbolKind.Function, "history" if declaration.history else "definition"
         case tree.FunctionDeclaration(kind=kind):
             return types.SymbolKind.Constant if kind == "const" else types.SymbolKind.Function, kind
         case tree.PropertyDeclaration(kind=kind):

@@ -13,6 +13,17 @@ class Declaration:
     name: str
     text: str
 
+    @property
+    def is_auxiliary(self) -> bool:
+        """Whether it is a `history` or a `definition`: invariants use it, and it claims nothing."""
+        first = next((line for line in self.text.split("\n") if not line.startswith("#")), "")
+        return first.startswith(("history ", "definition "))
+
+
+def claims(declarations: Sequence[Declaration]) -> tuple[Declaration, ...]:
+    """Return the invariants and facts among some declarations."""
+    return tuple(one for one in declarations if not one.is_auxiliary)
+
 
 def text_of(invariants: Sequence[Declaration]) -> str:
     """Return declarations as they stand in a spec."""

@@ -23,7 +23,7 @@ from accordant.lower.histories import Recorded as Recorded
 from accordant.lower.histories import recorded as recorded
 from accordant.lower.links_formulas import lower_pending
 from accordant.lower.membership import without_sizes
-from accordant.lower.recall import earlier, recalled
+from accordant.lower.recall import earlier, history_relation, recalled
 from accordant.lower.shapes import has_set_sort
 from accordant.lower.storage import Storage, faulty_symbol, parameter_symbol, relative_sort
 from accordant.lower.values import (
@@ -272,17 +272,30 @@ class Scope(Context):
                 raise AssertionError("`with_marks` has replaced it")
             case checked.Recalled():
                 return recalled(self, expression)
-            case checked.CallDefinition(definition=definition, arguments=arguments):
-                # An argument may call the same definition: bind none before all are known.
-                given = [self.shared(self.value(argument), "argument") for argument in arguments]
-                with self.binding():
-                    for parameter, value in zip(definition.parameters, given, strict=True):
-                        self.locals[parameter.number] = value
-                    return self.formula(definition.body)
+            case checked.CallDefinition():
+                if expression.definition.history:
+                    return self._has_held(expression)
+                return self._expanded(expression)
             case _:
                 assert_never(expression)
 
     # --- parts ---------------------------------------------------------------------------
+
+    def _expanded(self, call: checked.CallDefinition) -> Term:
+        # An argument may call the same definition: bind none before all are known.
+        given = [self.shared(self.value(argument), "argument") for argument in call.arguments]
+        with self.binding():
+            for parameter, value in zip(call.definition.parameters, given, strict=True):
+                self.locals[parameter.number] = value
+            return self.formula(call.definition.body)
+
+    def _has_held(self, call: checked.CallDefinition) -> Term:
+        """Lower a call of a history. Its relation lacks what the handler has done so far."""
+        symbol = history_relation(Scope(self.storage, Names()), call.definition)
+        columns = tuple(column for argument in call.arguments for column in self.columns(argument))
+        atom = Apply(earlier(self, symbol, call.old), columns)
+        written = any(value is not self.before.get(place) for place, value in self.own.items())
+        return disjunction((atom, self._expanded(call))) if written or self.records else atom
 
     def ask(self, expression: checked.AskValue) -> SymbolicValue:
         """Return the application's answer; only handlers ask."""

@@ -40,6 +40,7 @@ from accordant.lower.membership import without_unused_sorts
 from accordant.lower.objects import with_objects
 from accordant.lower.obligations import raising_actions
 from accordant.lower.parameters import parameter_axioms
+from accordant.lower.recall import history_relation
 from accordant.lower.scenarios import lower_scenario
 from accordant.lower.sharing import NeedsSharing
 from accordant.lower.skips import skip_actions
@@ -98,6 +99,9 @@ def lower(protocol: checked.Protocol) -> Model:
     """
     protocol = with_marks(protocol)
     storage = build_storage(protocol, _spoken_of(protocol))
+    for definition in protocol.definitions:
+        if definition.history:
+            history_relation(Scope(storage, Names()), definition)
     actions: list[Action] = []
     for role in protocol.roles:
         own = [a for handler in role.handlers for a in _handler_actions(storage, role, handler)]

@@ -1,4 +1,4 @@
-"""The symbols behind `old`, `before` and `repeated`; `temporal` gives them their updates."""
+"""The symbols behind `old`, `before`, `repeated` and `history`; `temporal` gives them updates."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from msgspec.structs import replace
 
 from accordant.check import checked, walk
 from accordant.lower.context import Context
-from accordant.model.term import BOOL, Apply, Symbol, Term
+from accordant.lower.storage import DeclaredHistory
+from accordant.model.history import history_symbol
+from accordant.model.tags import padded
+from accordant.model.term import BOOL, Apply, Symbol, Term, conjunction
 
 _Layout = TypeVar("_Layout")
 
@@ -44,6 +47,27 @@ def recalled(context: Context, node: checked.Recalled) -> Term:
     symbol = Symbol(name, sorts, BOOL, True, kind="before" if len(patterns) > 1 else "repeated")
     context.storage.recalled.setdefault(symbol, node)
     return Apply(earlier(context, symbol, node.events[0].old), columns)
+
+
+def history_relation(scope: Context, definition: checked.Definition) -> Symbol:
+    """Return the relation of a history; `scope` is a new one, for its body.
+
+    A composition of versions can have several bodies under one name. Each has its own relation.
+    """
+    shapes = tuple(scope.shapes.of(parameter.type) for parameter in definition.parameters)
+    bound = [scope.bind_fresh((parameter,)) for parameter in definition.parameters]
+    scope.note_guarded(*definition.parameters)
+    formals = tuple(column for columns in bound for column in columns)
+    body = conjunction((*map(padded, shapes, bound), scope.formula(definition.body)))
+    known, name = scope.storage.declared_histories, definition.name
+    for symbol, other in known.items():
+        if symbol.name == name:
+            if (other.formals, other.body) == (formals, body):
+                return symbol
+            name += "'"
+    symbol = history_symbol(name, formals)
+    known[symbol] = DeclaredHistory(formals, body, shapes, definition.span)
+    return symbol
 
 
 def _pattern(event: checked.Sent) -> str:

@@ -47,7 +47,7 @@ from accordant.model.sorts import (
     SetSort,
     SortKind,
 )
-from accordant.model.term import BOOL, INT, Sort, Symbol, SymbolKind
+from accordant.model.term import BOOL, INT, Sort, Symbol, SymbolKind, Term, Var
 
 PHASES = ("Fresh", "Down", "Up")
 """The phases of a node whose role handles `start` or `recover`: before its first step, after
@@ -151,6 +151,16 @@ class Placeholder:
 
 
 @dataclass(frozen=True, slots=True)
+class DeclaredHistory:
+    """The lowered body of a `history`, over the columns of its parameters."""
+
+    formals: tuple[Var, ...]
+    body: Term
+    shapes: tuple[Flat, ...]
+    span: Span
+
+
+@dataclass(frozen=True, slots=True)
 class Storage:
     """All sorts, layouts and symbols of one protocol.
 
@@ -175,6 +185,9 @@ class Storage:
         default_factory=dict, compare=False
     )
     clocks: checked.Clocks | None = None
+    declared_histories: dict[Symbol, DeclaredHistory] = dataclasses.field(
+        default_factory=dict, compare=False
+    )
     placeholders: dict[Symbol, Placeholder] = dataclasses.field(default_factory=dict, compare=False)
 
     def declaration(self, name: str) -> DeclaredSort:

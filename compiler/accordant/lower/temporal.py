@@ -18,6 +18,7 @@ from accordant.lower.expressions import Scope
 from accordant.lower.storage import Storage
 from accordant.lower.values import Names, all_equal
 from accordant.model.forms import rename, transform
+from accordant.model.history import with_history
 from accordant.model.substitute import exists_conjunction, substitute
 from accordant.model.system import Action, Effect, Elements, Model, Update
 from accordant.model.tags import padded
@@ -48,6 +49,8 @@ def with_histories(storage: Storage, model: Model) -> Model:
         updates = {a.name: _recall(storage, symbol, node, a) for a in model.actions}
         formals = tuple(Var(f"x{i}", sort) for i, sort in enumerate(symbol.arguments))
         model = _extended(model, Update(symbol, formals, FALSE), updates)
+    for symbol, one in storage.declared_histories.items():  # each after those that it reads
+        model, _ = with_history(model, symbol.name, one.formals, one.body, one.shapes, one.span)
     properties = list(model.properties)
     for number, property_ in enumerate(properties):
         if not symbols_of(property_.formula).isdisjoint(storage.earlier):

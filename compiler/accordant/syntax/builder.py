@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypeAlias, TypeVar, cast
+from typing import Any, TypeAlias, TypeVar, cast
 
 from lark import Token, Tree, v_args
 from lark.tree import Meta
@@ -252,6 +252,9 @@ class Builder(ExpressionBuilder):
         return tree.DefinitionDeclaration(
             name, parameters or (), body, above or below, self._span(meta)
         )
+
+    def history(self, meta: Meta, *parts: Any) -> tree.DefinitionDeclaration:
+        return replace(self.definition(meta, *parts), history=True)
 
     def function(
         self,

@@ -749,13 +749,14 @@ class ByzantineDeclaration(Struct, frozen=True):
 
 
 class DefinitionDeclaration(Struct, frozen=True):
-    """`definition d(a: A): formula`."""
+    """`definition d(a: A): formula`, or the same with `history`."""
 
     name: Name
     parameters: tuple[Parameter, ...]
     body: Expression
     doc: str | None
     span: Span
+    history: bool = False
 
 
 class FunctionDeclaration(Struct, frozen=True):

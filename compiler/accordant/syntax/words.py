@@ -197,6 +197,7 @@ def _rest_of_line(tokens: Sequence[Token], index: int) -> list[str]:
 
 PHRASES = {
     ("default",): "_DEFAULT",
+    ("history",): "_HISTORY",
     ("on", "upgrade", ":"): "_ON_UPGRADE",
     ("upgrade", "invariant"): "_UPGRADE",
     ("upgrades", "from"): "_UPGRADES",

@@ -10,6 +10,14 @@ _DECLARATION = re.compile(r"^(?:(?:enum|union)\b(.*(?:\n\s.*)*)|[a-z]+\s+(\w+))"
 _REMARK = re.compile(r'""".*?"""|#[^\n]*', re.DOTALL)
 
 
+def spec_words(model: Model, *imported: str) -> frozenset[str]:
+    """Return every word in the code of a spec and its imports; a new top-level name avoids them."""
+    spans = (*(p.span for p in model.properties), *(action.span for action in model.actions))
+    texts = {span.source.text for span in spans if span is not None} | {*imported}
+    words = (word for text in texts for word in re.findall(r"\w+", _REMARK.sub(" ", text)))
+    return declared_names(model).union(words)
+
+
 def declared_names(model: Model) -> frozenset[str]:
     """Return the top-level names of the spec and the members of its enums and unions.
 

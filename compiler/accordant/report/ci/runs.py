@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from accordant.diagnostics import Span
+from accordant.inference.declaration import claims
 from accordant.model.system import Model, Property
 from accordant.model.term import TRUE
 from accordant.report.ci.outcome import Moment, Outcome, Place, Result
@@ -207,7 +208,7 @@ def of_trace(
 def of_inference(path: str, model: Model, found: Found, lines: Sequence[str]) -> Outcome:
     """Return the outcome of `infer`; `lines` say what is in the way."""
     if found.complete:
-        message = f"proved with {plural(len(found.invariants), 'inferred invariant')}"
+        message = f"proved with {plural(len(claims(found.invariants)), 'inferred invariant')}"
         return Outcome(path, "invariants", model.name, "passed", message)
     message = f"{model.name} is not proved: {found.reason or 'the prover gave up'}"
     details = "\n".join(lines)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from accordant.frontend import Compiled
+from accordant.inference.declaration import claims
 from accordant.inference.find import Found
 from accordant.report.json.proof import failure_data
 from accordant.report.text.infer import question
@@ -15,7 +16,10 @@ def inference_data(one: Compiled, found: Found, failed: Report | None = None) ->
         "file": one.source.path,
         "protocol": one.model.name,
         "complete": found.complete,
-        "invariants": [{"name": d.name, "text": d.text} for d in found.invariants],
+        "invariants": [{"name": d.name, "text": d.text} for d in claims(found.invariants)],
+        "definitions": [
+            {"name": d.name, "text": d.text} for d in found.invariants if d.is_auxiliary
+        ],
         "reason": found.reason or None,
         "state": (
             None if found.open is None else "\n".join(question(one, found.broken, found.open))

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from accordant.frontend import Compiled
-from accordant.inference.declaration import text_of
+from accordant.inference.declaration import claims, text_of
 from accordant.report.proof.failure import failure_of
 from accordant.report.text.failure import WIDTH, failure_lines
 from accordant.report.text.plurals import plural
@@ -26,7 +26,7 @@ def inference_text(one: Compiled, found: Found, failed: Report | None = None) ->
     if found.complete and not found.invariants:
         return f"# {name} is proved as it is: no invariant is missing.\n"
     if found.complete:
-        count = plural(len(found.invariants), "inferred invariant")
+        count = plural(len(claims(found.invariants)), "inferred invariant")
         return f"# {name} is proved with {count}.\n\n{text_of(found.invariants)}"
     lines = [f"# {name} is not proved."]
     if failed is not None and (failure := failure_of(failed, one.source.path)):
