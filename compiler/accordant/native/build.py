@@ -44,15 +44,16 @@ def compiler() -> tuple[str, ...] | None:
     return None
 
 
-def load(texts: Sequence[str], quick: bool = False) -> ctypes.CDLL:
+def load(texts: Sequence[str], quick: bool = False, level: str = "-O1") -> ctypes.CDLL:
     """Return the library of C texts, a new one each time. Raises `NoCompiler`.
 
-    `quick`: compile in a third of the time what then takes several times as long.
+    `quick`: compile in a third of the time what then takes several times as long. Otherwise
+    `level` says how much to optimize.
     """
     command = compiler()
     if command is None:
         raise NoCompiler("there is no C compiler")
-    command = (*command, "-O0" if quick else "-O1", *_FLAGS)
+    command = (*command, "-O0" if quick else level, *_FLAGS)
     key, store = "\0".join((platform_name(), *command, *texts)), Store()
     with tempfile.TemporaryDirectory(prefix="accordant-") as own:
         # What a visit has found is in its library: two of them must not share one.

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import accumulate
 from math import prod
@@ -40,6 +40,9 @@ WORD = 64
 
 SPREAD = 1 << 16
 """Values of a range at most for each to have a bit of its own."""
+
+_TYPICAL = 4
+"""The size of a sort for which loops are arranged if it may have any."""
 
 
 class _Places(Mapping[Value, int]):
@@ -89,7 +92,8 @@ class Layout:
 
     `start` gives the carriers and the rigid symbols. `kept`: the symbols that are in a state, all
     that can change if it is None. `symmetric`: sorts whose elements are to be bits of their own
-    wherever they are values, so that a state is a set of facts about them.
+    wherever they are values, so that a state is a set of facts about them. `any_size`: whether
+    loops are to be arranged alike in all instances of the model; see `planned`.
     """
 
     def __init__(
@@ -98,8 +102,9 @@ class Layout:
         start: Structure,
         kept: Collection[Symbol] | None = None,
         symmetric: Collection[Sort] = (),
+        any_size: bool = False,
     ) -> None:
-        self.model = model
+        self.model, self.any_size = model, any_size
         self.start = start = with_own_integers(start)
         self.symmetric = tuple(symmetric)
         self.computed = computed_sorts(model)
@@ -111,7 +116,7 @@ class Layout:
         }
         self.places[BOOL] = {False: 0, True: 1}
         changed = {update.symbol for action in model.actions for update in action.updates}
-        first = _first_columns(model)
+        first = self._first = _first_columns(model)
         cells: dict[Symbol, Cells] = {}
         bit = 0
         symbols = [s for s in model.symbols if s in changed and (kept is None or s in kept)]
@@ -160,6 +165,20 @@ class Layout:
     def size(self, sort: Sort) -> int:
         """Return how many elements a sort has."""
         return size_of(carrier(self.start, sort))
+
+    def planned(self, sort: Sort) -> int:
+        """Return the size of a sort for which loops are arranged."""
+        if not self.any_size or sort == BOOL or sort in self.model.enums:
+            return self.size(sort)
+        return 1 if sort in self.model.singles else _TYPICAL
+
+    def planned_cells(self, symbol: Symbol) -> Cells:
+        """Return the rows of a symbol as they would lie with the `planned` sizes."""
+        if not self.any_size:
+            return self.cells[symbol]
+        sizes = tuple(map(self.planned, symbol.arguments))
+        strides = _strides(sizes, self._first.get(symbol, 0))
+        return replace(self.cells[symbol], sizes=sizes, strides=strides, count=prod(sizes))
 
     def sizes(self, symbol: Symbol) -> tuple[int, ...]:
         """Return how many places each argument of a symbol has."""

@@ -1,14 +1,19 @@
-"""An instance, compiled for random executions: states to learn from. roam.h says how they go."""
+"""An instance, compiled for random executions: states to learn from. roam.c says how they go."""
 
 from __future__ import annotations
 
 import ctypes
+from array import array
 from collections.abc import Iterable
+from functools import cache
+from importlib.resources import files
 
 from accordant.finite.structure import Structure
-from accordant.model.system import Crashed, Model, Received, Recovered, Started
+from accordant.model.system import Action, Crashed, Model, Received, Recovered, Started
+from accordant.model.term import symbols_of
 from accordant.native.build import load
-from accordant.native.source import write_roaming
+from accordant.native.source import roaming_head, write_roaming
+from accordant.native.templates import load_actions
 
 
 class Roamer:
@@ -19,12 +24,32 @@ class Roamer:
         program = write_roaming(model, start)
         self.layout = program.layout
         self.size = self.layout.words * 8
-        self._library = _typed(load(program.files))
-        self._unasked = bytes(
-            (not isinstance(a.trigger, Received | Started | Recovered))
-            + isinstance(a.trigger, Crashed)
-            for a in model.actions
+        self._loaded, self._library = load_actions(program), _library()
+        self._reads = [array("Q", self._read_by(action)) for action in model.actions]
+        self._functions = array("Q")  # as roam.c lays out a `Function`, and an `Instance`
+        for function, loaded in zip(program.functions, self._loaded, strict=True):
+            trigger = model.actions[function.number].trigger
+            unasked = not isinstance(trigger, Received | Started | Recovered)
+            self._functions.extend(
+                (
+                    loaded.address,
+                    loaded.constants.buffer_info()[0],
+                    self._reads[function.number].buffer_info()[0],
+                    unasked + isinstance(trigger, Crashed),
+                )
+            )
+        instance = (self._functions.buffer_info()[0], len(self._loaded), self.layout.words)
+        self._instance = array("Q", instance).tobytes()
+
+    def _read_by(self, action: Action) -> bytes:
+        """Return the bits that decide whether an action has a step that changes the state."""
+        terms = (action.guard, *(c.formula for c in action.contents))
+        symbols = action.changed.union(
+            *map(symbols_of, (*terms, *(u.value for u in action.updates)))
         )
+        cells = (cells for symbol, cells in self.layout.cells.items() if symbol in symbols)
+        bits = sum((1 << one.width * one.count) - 1 << one.start for one in cells)
+        return bits.to_bytes(self.size, "little")
 
     def pack(self, states: Iterable[Structure]) -> bytes:
         """Return states as bytes."""
@@ -37,7 +62,7 @@ class Roamer:
         """
         count = len(starts) // self.size
         room = ctypes.create_string_buffer(starts, self.size * (count + most))
-        found = self._library.discover(seed, self._unasked, room, count, count + most, steps)
+        found = self._library.discover(self._instance, seed, room, count, count + most, steps)
         return ctypes.string_at(room, self.size * found)
 
     def roam(self, seed: int, starts: bytes, steps: int, every: int, most: int) -> bytes:
@@ -47,7 +72,7 @@ class Roamer:
         """
         count = len(starts) // self.size
         room = ctypes.create_string_buffer(self.size * most)
-        found = self._library.roam(seed, self._unasked, starts, count, steps, every, room, most)
+        found = self._library.roam(self._instance, seed, starts, count, steps, every, room, most)
         return ctypes.string_at(room, self.size * found)
 
     def columns(self, states: bytes, first: int, count: int) -> list[int]:
@@ -55,19 +80,21 @@ class Roamer:
         number = len(states) // self.size
         size = max(1, -(-number // 8))
         room = ctypes.create_string_buffer(size * count)
-        self._library.gather(states, number, first, count, room, size)
+        self._library.gather(self._instance, states, number, first, count, room, size)
         whole, none = memoryview(room), bytes(size)
         rows = (bytes(whole[i * size : (i + 1) * size]) for i in range(count))
         return [0 if row == none else int.from_bytes(row, "little") for row in rows]
 
 
-def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
-    """Say what the functions of roam.h take and return."""
+@cache
+def _library() -> ctypes.CDLL:
+    """Return roam.c, compiled. Raises `NoCompiler`."""
+    library = load([roaming_head() + (files(__package__) / "roam.c").read_text("utf-8")])
     data, long, short = ctypes.c_char_p, ctypes.c_uint64, ctypes.c_uint32
     types: dict[str, tuple[object, ...]] = {
-        "discover": (long, long, data, data, long, long, long),
-        "roam": (long, long, data, data, long, short, short, data, long),
-        "gather": (None, data, long, short, short, data, long),
+        "discover": (long, data, long, data, long, long, long),
+        "roam": (long, data, long, data, long, short, short, data, long),
+        "gather": (None, data, data, long, short, short, data, long),
     }
     for name, (result, *arguments) in types.items():
         function = getattr(library, name)

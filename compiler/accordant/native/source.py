@@ -14,8 +14,10 @@ from struct import iter_unpack
 
 from accordant.finite.integers import with_own_integers
 from accordant.finite.priority import Rivals
+from accordant.finite.ranges import collection_sorts
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
+from accordant.model.sorts import IntegerSort
 from accordant.model.system import Forged, Model, Requested, TimedOut
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
 from accordant.native.actions import Actions, Function
@@ -120,8 +122,21 @@ def write(
     return Program(layout, names, _files(layout, sizes, common, functions, judge, main))
 
 
-def write_roaming(model: Model, start: Structure) -> Program:
-    """Return the program for random executions of an instance. Raises `TooLarge`.
+@dataclass(frozen=True)
+class Roaming:
+    """The actions of an instance for roam.c: their `functions`, and what these look into.
+
+    `common` is C that has to precede them; it includes the `arrays`.
+    """
+
+    layout: Layout
+    functions: Sequence[Function]
+    common: str
+    arrays: Mapping[str, Sequence[int]]
+
+
+def write_roaming(model: Model, start: Structure) -> Roaming:
+    """Return the actions for random executions of an instance. Raises `TooLarge`.
 
     Each handler that accepts an event may take it, as proofs have it.
     """
@@ -130,14 +145,20 @@ def write_roaming(model: Model, start: Structure) -> Program:
         for s, c in with_own_integers(start).carriers.items()
         if len(c) < (WORD // 2 if s == INT else WORD)
     ]
-    layout = Layout(model, start, None, spread)
+    plain = not model.sorts_of(IntegerSort) and not collection_sorts(model)
+    layout = Layout(model, start, None, spread, any_size=plain)
     check_size(layout)
     writer = Writer(layout)
     functions = _functions(model, Actions(writer, None, {}))
-    sizes = {"CLAIMS": 0, "SYMMETRIC": 0, "ELEMENTS": 0, "FEW": 0}
-    return Program(
-        layout, (), _files(layout, sizes, _common(writer), functions, "", _text("roam.h"))
-    )
+    return Roaming(layout, functions, _common(writer), writer.arrays)
+
+
+def roaming_head() -> str:
+    """Return the C with which roam.c and its actions begin. It has room for any dense state."""
+    sizes = {"W": _WORDS, "LISTED": 1, "FEW": 0}
+    sizes |= dict.fromkeys(("ACTIONS", "CLAIMS", "SYMMETRIC", "ELEMENTS"), 0)
+    defined = "".join(f"#define {name} {size}\n" for name, size in sizes.items())
+    return defined + _text("steps.h") + _text("roam.h")
 
 
 @dataclass(frozen=True)

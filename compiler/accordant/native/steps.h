@@ -25,6 +25,9 @@ typedef int64_t Int;
 #ifndef SPARSE
 #define SPARSE 0                                /* whether nearly all words of a state are zero */
 #endif
+#ifndef LISTED
+#define LISTED SPARSE                           /* whether a set of words lists its members */
+#endif
 #define SMALL (W <= FEW)
 #define D ((W + 63) / 64)                       /* words with a bit for each word of a state */
 #define CW ((CLAIMS + 63) / 64 + 1)             /* words with a bit for each claim */
@@ -39,9 +42,9 @@ typedef struct Block Block;
 #define FULL (W + SPARSE * D)
 
 /* A set of words of a state, by their numbers. */
-typedef struct { u64 bits[D]; u32 count, at[SPARSE ? W : 1]; } Words;
+typedef struct { u64 bits[D]; u32 count, at[LISTED ? W : 1]; } Words;
 
-#if SPARSE
+#if LISTED
 #define EACH_WORD(i, words) for (u32 k_ = 0, i; k_ < (words)->count && (i = (words)->at[k_], 1); k_++)
 #else
 #define EACH_WORD(i, words)                                                                        \
@@ -53,13 +56,13 @@ typedef struct { u64 bits[D]; u32 count, at[SPARSE ? W : 1]; } Words;
 INLINE int has_word(const Words *words, u32 i) { return words->bits[i >> 6] >> (i & 63) & 1; }
 
 INLINE void add_word(Words *words, u32 i) {
-    if (SPARSE && !has_word(words, i)) words->at[words->count++] = i;
+    if (LISTED && !has_word(words, i)) words->at[words->count++] = i;
     words->bits[i >> 6] |= 1ull << (i & 63);
 }
 
 INLINE void no_words(Words *words) {
-    if (!SPARSE) memset(words->bits, 0, sizeof words->bits);
-    while (SPARSE && words->count) words->bits[words->at[--words->count] >> 6] = 0;
+    if (!LISTED) memset(words->bits, 0, sizeof words->bits);
+    while (LISTED && words->count) words->bits[words->at[--words->count] >> 6] = 0;
 }
 
 INLINE void set_word(u64 *s, u32 i, u64 x) {

@@ -72,6 +72,7 @@ class Terms(ABC):
         self.uses_pool = bool(self.collections.numbers)
         self.normalizer = Normalizer()
         self.definitions: dict[Var, Term] = {}
+        self.arrays: dict[str, Sequence[int]] = {}  # the contents of the tables, by name
         self._tables: dict[str, str] = {}
         self._rigid: dict[Symbol, Callable[[Sequence[str]], str]] = {}
         self._count = 0
@@ -203,7 +204,9 @@ class Terms(ABC):
         text = ",".join(f"{n}ull" if n >> 31 else str(n) for n in data)
         known = self._tables.get(text)
         if known is None:
-            known = self._tables[text] = f"{kind} {self.fresh('T')}[{len(data)}]"
+            name = self.fresh("T")
+            known, self.arrays[name] = f"{kind} {name}[{len(data)}]", data
+            self._tables[text] = known
         return known.split()[1].split("[")[0]
 
     def _constant(self, symbol: Symbol) -> Callable[[Sequence[str]], str]:
@@ -261,7 +264,7 @@ class Terms(ABC):
                 others = [a for i, a in enumerate(arguments) if i != column]
                 if column is None or any(variable in free_variables(a) for a in others):
                     return None
-                cells = self.layout.cells[symbol]
+                cells = self.layout.planned_cells(symbol)
                 if cells.strides[column] != 1 or not self.layout.computed.isdisjoint(
                     symbol.arguments
                 ):
@@ -362,7 +365,5 @@ def _sum(start: int, places: Sequence[str], strides: Sequence[int]) -> str:
         if place.isdecimal():
             start += int(place) * stride
         else:
-            parts.append(place if stride == 1 else f"{place}*{stride}")
-    if start or not parts:
-        parts.append(str(start))
-    return "(" + "+".join(parts) + ")" if len(parts) > 1 else parts[0]
+            parts.append(f"{place}*{stride}")  # also by 1, so that instances share templates
+    return f"({'+'.join(parts)}+{start})" if parts else str(start)

@@ -38,7 +38,7 @@ from accordant.model.term import (
 )
 from accordant.native.guards import Guards
 from accordant.native.integers import c_type
-from accordant.native.layout import WORD, Layout
+from accordant.native.layout import WORD, Cells, Layout
 from accordant.native.terms import Names, Terms
 
 _SELECTIVE = 0.35
@@ -313,7 +313,7 @@ class Writer(Terms):
         if isinstance(best[1], Conjunct):
             self._rows(best[1], search)
             return
-        search.rounds *= self.layout.size(best[1].sort)
+        search.rounds *= self.layout.planned(best[1].sort)
         if best[1].sort in self.layout.computed:
             terms = [c.term for c in search.pending]
             formulas = (*self.definitions.values(), *(c.formula for c in search.contents))
@@ -337,7 +337,7 @@ class Writer(Terms):
 
     def _cost(self, variable: Var, search: _Search) -> float:
         """Return the guess for how many values a loop over a variable has."""
-        size, known = self.layout.size(variable.sort), search.names.keys()
+        size, known = self.layout.planned(variable.sort), search.names.keys()
         if variable.sort not in self.layout.computed:
             return size
         holding = self._holding(variable, search)
@@ -392,21 +392,19 @@ class Writer(Terms):
         for argument in term.arguments:
             if argument not in targets and not free_variables(argument) <= search.names.keys():
                 return None
-        _, rows = self._range(term, search)
+        _, rows = self._range(term, search, self.layout.planned_cells(term.symbol))
         if self._sparse and rows > WORD:
             return 1.0 + rows / WORD**3
         combinations = 1
         for target in targets:
-            combinations *= self.layout.size(target.sort)
+            combinations *= self.layout.planned(target.sort)
         cost = max(1.0, combinations * _HELD) + rows / WORD
         return min(cost, _LIST) if any(t.sort in self.layout.ranged for t in targets) else cost
 
-    def _range(self, term: Apply, search: _Search) -> tuple[list[int], int]:
+    def _range(self, term: Apply, search: _Search, cells: Cells) -> tuple[list[int], int]:
         """Return the arguments that are known and vary slowest, and how many rows they leave."""
-        cells = self.layout.cells[term.symbol]
-        order = sorted(
-            range(len(cells.sizes)), key=lambda i: (-cells.strides[i], cells.sizes[i] == 1)
-        )
+        plan = self.layout.planned_cells(term.symbol)
+        order = sorted(range(len(plan.sizes)), key=lambda i: (-plan.strides[i], plan.sizes[i] == 1))
         fixed: list[int] = []
         rows = cells.count
         for column in order:
@@ -422,7 +420,7 @@ class Writer(Terms):
         assert isinstance(term, Apply)
         search.pending.remove(conjunct)
         cells = self.layout.cells[term.symbol]
-        fixed, rows = self._range(term, search)
+        fixed, rows = self._range(term, search, cells)
         known = {
             i: self.expression(a, search.names)
             for i, a in enumerate(term.arguments)

@@ -1,0 +1,222 @@
+/* Random executions, of which states are handed over as they are: states to learn from.
+
+   Each value is a bit of its own. This text follows steps.h and roam.h, and is the same for all
+   instances: it is given their actions and the size of their states.
+
+   Left to chance, an execution uses up the ballots of a small instance before one is finished, and
+   then all nodes soon know all there is to know. So each has habits: how often it takes which action,
+   and which parts of the state stay as they are, as if nodes were slow or cut off (Groce and others,
+   Swarm Testing, 2012). And executions go on from the states that were new: in which a bit has
+   changed, for the first time while a certain other one was set, or was not (Lipovetzky and Geffner,
+   Width and Serialization of Classical Planning Problems, 2012). */
+#pragma GCC optimize("O2")
+
+#define CELLS (1 << 22)                         /* beyond 64 MiB changes share their rows */
+#define STEP 512                                /* words that take as long to compare as one step */
+#define SUCCESSOR 16                            /* and as one possible step */
+#define ROUND 20000                             /* steps after which it is seen how much was new */
+
+/* A function of an action. `reads`: the bits of the state on which its steps depend. `unasked`: whether
+   a node takes it of its own accord; those disturb. */
+typedef struct { Template take; const Int *constants; const u64 *reads; u64 unasked; } Function;
+typedef struct { const Function *function; u64 functions, words; } Instance;
+typedef struct { u64 ever, always; } Set;       /* a row of `met`: a sum, then one for each word */
+
+typedef struct {
+    Walker walker;
+    const Function *function;
+    u32 functions, words;
+    u32 *weight, *live;                         /* live: the weight, or 0 while it is known to have no step */
+    u64 sum;                                    /* of `live` */
+    struct { u64 seed; u32 power; } habit;      /* one of 2^power bits is frozen, or none */
+    struct { u64 seed, bits; } frozen[W];
+    struct { u32 count, word[W]; u8 has[W]; } used; /* all other words of the state are zero */
+    struct Change { u32 count, word[W]; u64 bits[W]; } changes[2], *change, *spare; /* what a step turns over */
+    Set *met;                                   /* of a change: what was set then; see `meet` */
+    u64 rows, compared;                         /* words in `meet`, and what took as long */
+    u64 context[W];                             /* bits beside each of which a change is another one */
+} Run;
+
+#define WORKER (r->walker.worker)
+
+INLINE u64 some_bits(Run *r) { return scrambled(WORKER.random += 0x9E3779B97F4A7C15ull); }
+INLINE u32 below(Run *r, u32 count) { return (some_bits(r) >> 32) * count >> 32; }
+
+/* The bits of a word that no step changes. */
+INLINE u64 frozen(Run *r, u32 i) {
+    if (r->frozen[i].seed != r->habit.seed) {
+        u64 all = r->habit.power ? ~0ull : 0;
+        for (u32 j = 0; j < r->habit.power; j++) all &= scrambled(r->habit.seed + 8 * i + j);
+        r->frozen[i].seed = r->habit.seed, r->frozen[i].bits = all;
+    }
+    return r->frozen[i].bits;
+}
+
+INLINE void use(Run *r, u32 i) {
+    if (!r->used.has[i]) r->used.has[i] = 1, r->used.word[r->used.count++] = i;
+}
+
+/* Take note of a possible step; in the end each is the chosen one with the same chance. */
+static void possible(Worker *w) {
+    Run *r = (Run *)w;
+    struct Change *c = r->spare;
+    u32 count = 0;
+    u64 hindered = 0;
+    r->compared += SUCCESSOR;
+    while (w->dirty.count) {
+        u32 i = w->dirty.at[--w->dirty.count];
+        u64 bits = w->t[i] ^ w->s[i];
+        w->dirty.bits[i >> 6] = 0, w->t[i] = w->s[i];
+        c->word[count] = i, c->bits[count] = bits, count += bits != 0;
+        hindered |= bits & frozen(r, i);
+    }
+    if (!count || hindered || below(r, ++w->seen)) return;
+    c->count = count, r->spare = r->change, r->change = c;
+}
+
+static Run *open_run(const Instance *instance, u64 seed) {
+    Run *r = calloc(1, sizeof *r + 2 * sizeof(u32) * instance->functions);
+    if (!r) return 0;
+    r->function = instance->function, r->functions = instance->functions, r->words = instance->words;
+    r->weight = (u32 *)(r + 1), r->live = r->weight + r->functions;
+    r->change = r->changes, r->spare = r->changes + 1;
+    r->walker.successor = possible, WORKER.random = scrambled(seed);
+    return r;
+}
+
+static void close_run(Run *r) { free_pool(&WORKER.pool), free(r->met), free(r); }
+
+static void new_habits(Run *r) {
+    u32 calm = below(r, 5);
+    r->habit.seed = some_bits(r), r->habit.power = below(r, 4) ? 2 + below(r, 4) : 0;
+    r->sum = 0;
+    for (u32 i = 0; i < r->functions; i++) {
+        u64 x = some_bits(r);
+        u32 rare = (x & 0xffff) * 3 >> 16 ? 3 : 12;
+        u32 halved = ((x >> 32) * rare >> 32) + calm * r->function[i].unasked;
+        r->sum += r->live[i] = r->weight[i] = 1 << 19 >> halved;
+    }
+}
+
+static void begin_in(Run *r, const u64 *state) {
+    memcpy(WORKER.s, state, r->words * 8), memcpy(WORKER.t, state, r->words * 8);
+    while (r->used.count) r->used.has[r->used.word[--r->used.count]] = 0;
+    for (u32 i = 0; i < r->words; i++)
+        if (state[i]) use(r, i);
+    new_habits(r);
+}
+
+/* Take one random step, if there is one that changes the state. A function without one is not asked
+   again until something changes that it reads. */
+static int step(Run *r) {
+    u32 *live = r->live;
+    for (WORKER.seen = 0;;) {
+        if (!r->sum) return 0;
+        u32 i = 0;
+        for (Int at = (some_bits(r) >> 32) * r->sum >> 32; (at -= live[i]) >= 0;) i++;
+        r->function[i].take(&WORKER, r->function[i].constants);
+        if (WORKER.seen) break;
+        r->sum -= live[i], live[i] = 0;
+    }
+    const struct Change *c = r->change;
+    for (u32 k = 0; k < c->count; k++) {
+        u32 j = c->word[k];
+        u64 bits = c->bits[k], sum = 0;
+        use(r, j), WORKER.t[j] = WORKER.s[j] ^= bits;
+        for (u32 i = 0; i < r->functions; i++)
+            sum += live[i] |= r->weight[i] & -(u32)((r->function[i].reads[j] & bits) != 0);
+        r->sum = sum;
+    }
+    return 1;
+}
+
+/* Note the state beside a change; not zero if a bit is set for the first time, or is not. Most words
+   are zero, so a sum over the others tells whether all is still there that always was. */
+INLINE u64 meet(Run *r, u64 number) {
+    Set *row = r->met + (number < r->rows ? number : number % r->rows) * (r->words + 1), *set = row + 1;
+    u64 fresh = 0, sum = 1, before = row->ever, first = before ? 0 : ~0ull;
+    r->compared += r->used.count;
+    for (u32 k = 0, count = r->used.count; k < count; k++) {
+        u64 j = r->used.word[k], s = WORKER.s[j];
+        fresh |= s & ~set[j].ever, set[j].ever |= s;
+        sum += set[j].always = (set[j].always | first) & s;
+    }
+    for (u32 j = 0; before && sum != before && j < r->words; j++)
+        if (set[j].always && !r->used.has[j]) set[j].always = 0;
+    row->ever = sum;
+    return fresh | (sum ^ before);
+}
+
+/* Whether the last step has led to something new. */
+static int is_new(Run *r) {
+    const struct Change *c = r->change;
+    u64 fresh = 0;
+    for (u32 k = 0; k < c->count; k++)
+        for (u64 some = c->bits[k] & WORKER.s[c->word[k]]; some; some &= some - 1) {
+            u64 i = c->word[k] * 64 + FIRST(some);
+            fresh |= meet(r, i);
+            for (u32 n = 0; n < r->used.count; n++)
+                for (u64 j = r->used.word[n], other = r->context[j] & WORKER.s[j]; other; other &= other - 1)
+                    fresh |= meet(r, i + 64ull * r->words * (1 + j * 64 + FIRST(other)));
+        }
+    return fresh != 0;
+}
+
+/* Tell changes apart by more bits; return whether there were any left. */
+static int widen(Run *r, int times) {
+    for (u32 i = 0; i < r->words; i++) r->context[i] |= times >= 3 ? ~0ull : some_bits(r) & some_bits(r);
+    return times <= 3;
+}
+
+/* Add new states to the `count` of `states`, for so many `steps` or until hardly any is new; return
+   how many there are then. Where there is no more `room` they take the places of others, but not of
+   those that were given. */
+u64 discover(const Instance *instance, u64 seed, u64 *states, u64 count, u64 room, u64 steps) {
+    Run *r = open_run(instance, seed);
+    if (!r) return count;
+    u64 words = r->words, given = count, found = 0;
+    r->rows = CELLS / words, r->met = calloc(r->rows * (words + 1), sizeof(Set));
+    u32 *spent = calloc(room, sizeof(u32));     /* steps on the way to a state: they use values up */
+    for (u64 taken = 0, next = ROUND, widened = 0; r->met && spent && taken + r->compared / STEP < steps; taken++) {
+        if (taken >= next) {
+            if (found < ROUND / 200 && !widen(r, widened++) && found < 4) break;
+            found = 0, next += ROUND;
+        }
+        int far = !below(r, 32);
+        u32 from = below(r, far ? given : count), other = below(r, count);
+        if (spent[other] < spent[from]) from = other;
+        u32 depth = spent[from];
+        begin_in(r, states + from * words);
+        for (u32 left = 1 + below(r, far ? 64 : 12); left && step(r); left--, taken++, depth++) {
+            if (!is_new(r)) continue;
+            u64 to = count < room ? count++ : given + below(r, room - given);
+            memcpy(states + to * words, WORKER.s, words * 8);
+            spent[to] = depth, found++;
+        }
+    }
+    free(spent), close_run(r);
+    return count;
+}
+
+/* Take executions from the `count` states of `starts`, of up to `steps` steps each, and put one of
+   `every` states into `to`, until there are `room`; return how many there are. */
+u64 roam(const Instance *instance, u64 seed, const u64 *starts, u64 count, u32 steps, u32 every, u64 *to, u64 room) {
+    Run *r = open_run(instance, seed);
+    if (!r) return 0;
+    u64 words = r->words, found = 0;
+    for (u64 tries = 0; tries < room && found < room; tries++) {
+        begin_in(r, starts + below(r, count) * words);
+        for (u32 left = 1 + below(r, steps); left && found < room && step(r); left--)
+            if (!below(r, every)) memcpy(to + found++ * words, WORKER.s, words * 8);
+    }
+    close_run(r);
+    return found;
+}
+
+/* For `count` bits of the state from the bit `first` on: in which of the states they are set. Each
+   gets a row of `size` bytes. */
+void gather(const Instance *instance, const u64 *states, u64 number, u32 first, u32 count, u8 *to, u64 size) {
+    for (u64 i = 0; i < number; i++)
+        for (u32 j = first; (j = next_bit(states + i * instance->words, j, first + count)) < first + count; j++)
+            to[(j - first) * size + i / 8] |= 1 << i % 8;
+}
