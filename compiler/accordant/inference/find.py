@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import count
 
 from msgspec import structs
@@ -25,6 +26,10 @@ from accordant.inference.declaration import Declaration
 from accordant.inference.denial.search import LEVELS, DenialSearch, compares_logs, is_applicable
 from accordant.inference.lemma import Lemma
 from accordant.inference.lemma_cache import recall, remember
+from accordant.inference.logs.evidence import DefiningEvidence
+from accordant.inference.logs.histories import Histories
+from accordant.inference.logs.schema import Schema
+from accordant.inference.logs.shape import find_log
 from accordant.inference.numeric.houdini import Houdini
 from accordant.inference.numeric.search import NumericSearch
 from accordant.inference.printing.declare import declarations
@@ -36,6 +41,8 @@ from accordant.inference.search.cti_solver import Steps
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.ledger import Ledger
 from accordant.inference.search.loop import FEWER_SECONDS, Search, Stuck
+from accordant.inference.search.sparse import SparseTransition, narrowed
+from accordant.inference.search.transition import Transition
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Model, Property
 from accordant.modelcheck.scope import Scope
@@ -124,6 +131,7 @@ class _Problem:
     ) -> None:
         self.scope, self.options, self.progress = scope, options, progress
         self.deadline = Deadline(options.seconds - min(_LAST_SECONDS, options.seconds / 10))
+        self.schema: Schema | None = None
         self.facts = missing_facts(model, options.cache)
         model = structs.replace(model, facts=(*model.facts, *(found.fact for found in self.facts)))
         self.taken = {p.name for p in model.properties} | {f.name for f in model.facts}
@@ -145,7 +153,11 @@ class _Problem:
             found.declaration for found in self.facts if found.fact.name in proofs.axioms(needs)
         ]
         lemmas = [claim for claim in needs if isinstance(claim, Lemma)]
-        return (*facts, *declarations(self.model, lemmas, self.taken, uses))
+        histories, lemmas = self.schema.declarations(lemmas) if self.schema else ([], lemmas)
+        uses = {lemma: use for lemma, use in uses.items() if lemma in lemmas}
+        taken = self.taken | {history.name for history in histories}
+        model = self.schema.histories.model if self.schema else self.model
+        return (*facts, *histories, *declarations(model, lemmas, taken, uses))
 
 
 class _Finding(_Problem):
@@ -192,7 +204,7 @@ class _Finding(_Problem):
         small = sizes.affordable(self.model, free)
         bounded = self.options.native and is_applicable(self.model)
         if bounded and compares_logs(self.model) != self.options.swapped:
-            if (found := self._bounded(free, small)) is not None:
+            if (found := self._bounded(free)) is not None:
                 return found
             bounded = False
         self.words = self._apt(vocabulary(self.model), small)
@@ -209,7 +221,7 @@ class _Finding(_Problem):
                     break
                 search.begin_again(seed)
             evidence.forget_supposed()
-            if bounded and (found := self._bounded(free, small)) is not None:
+            if bounded and (found := self._bounded(free)) is not None:
                 return found
         if self.model.quorums:
             evidence = self._evidence(self.scope)
@@ -225,16 +237,25 @@ class _Finding(_Problem):
             "no formula over the spec's predicates excludes a counterexample to induction", stuck
         )
 
-    def _bounded(self, free: Scope, small: Scope) -> Found | None:
-        """Search in the bounded language; None if it has no proof."""
-        evidence = self._evidence(free)
+    def _bounded(self, free: Scope) -> Found | None:
+        """Search in the bounded language, and the schema for a log; None if they have no proof."""
+        plain, log = self.model, find_log(self.model)
+        if log is None:
+            evidence = self._evidence(free)
+        else:
+            histories = Histories(plain, log)
+            self.model = histories.model
+            evidence = self._evidence(free, partial(DefiningEvidence, histories.monotone))
+            self.schema = Schema(evidence, log, histories, self.deadline)
         if self._is_safe(evidence):
-            search = self._search(small, evidence, DenialSearch)
+            small = sizes.affordable(narrowed(self.model), free)
+            search = self._search(small, evidence, partial(DenialSearch, schema=self.schema))
             for level in range(LEVELS):
                 if level:
                     search.begin_again(self.options.seed + level)
                 if search.run() is None:
                     return self._complete(search)
+        self.model = plain
         return None
 
     def _apt(self, words: tuple[Word, ...], scope: Scope) -> tuple[Word, ...]:
@@ -247,12 +268,12 @@ class _Finding(_Problem):
             for w in words
         )
 
-    def _evidence(self, scope: Scope) -> Evidence:
+    def _evidence(self, scope: Scope, kind: Callable[..., Evidence] = Evidence) -> Evidence:
         options = self.options
         self.progress(
             f"sampling states with {self.scope.describe(self.model)} and larger instances"
         )
-        evidence = Evidence(
+        evidence = kind(
             self.model,
             self.words,
             options.seed,
@@ -267,11 +288,16 @@ class _Finding(_Problem):
     def _is_safe(self, evidence: Evidence) -> bool:
         return all(evidence.holds(p.formula) for p in self.model.properties if p.kind == "safety")
 
-    def _search(self, scope: Scope, evidence: Evidence, kind: type[Search] = Search) -> Search:
+    def _search(
+        self, scope: Scope, evidence: Evidence, kind: Callable[..., Search] = Search
+    ) -> Search:
         """Begin a search, without those of the spec's own invariants that a known state breaks."""
         kept = [p for p in self.model.properties if p.kind == "safety" or evidence.holds(p.formula)]
         model = structs.replace(self.model, properties=tuple(kept))
-        steps, proofs = Steps(model, scope, self.deadline), Proofs(model, self.deadline)
+        steps = Steps(
+            model, scope, self.deadline, Transition if kind is Search else SparseTransition
+        )
+        proofs = Proofs(model, self.deadline)
         self.search = kind(steps, proofs, evidence, self.options.seed, self.progress)
         if self.options.cache is not None and self.options.name:
             known = recall(self.options.cache, self.options.name, self.words)

@@ -84,12 +84,12 @@ def acknowledgements(
     found = []
     for quorum in of_all_nodes(model):
         tests = [*_tests(model, quorum)]
-        tallies = _tallies(model, quorum, tests)
+        counting = _tallies(model, quorum, tests)
         columns: dict[Symbol, dict[int, bool]] = {}
         noted: dict[Symbol, set[Symbol]] = {}
         for action in model.actions:
             for row in (row for row in received(action) if row.arguments[0].sort == quorum.of):
-                notes = [u for u in action.updates if u.symbol in tallies]
+                notes = [u for u in action.updates if u.symbol in counting]
                 if notes := [u for u in notes if _notes(action, u, row.arguments[0])]:
                     known = columns.setdefault(row.symbol, {})
                     for column, upwards in _agreed(model, action, row, notes):
@@ -102,6 +102,13 @@ def acknowledgements(
             own = _counts_itself(model, noted[message], tests)
             found.append(_acknowledgement(model, quorum, message, agreed, epoch, own))
     return found
+
+
+def tallies(model: Model, quorums: Sequence[QuorumLayout] = ()) -> set[Symbol]:
+    """Return the variables in which nodes count the members of some quorums, or of any."""
+    return {
+        s for q in quorums or of_all_nodes(model) for s in _tallies(model, q, [*_tests(model, q)])
+    }
 
 
 def _tests(model: Model, quorum: QuorumLayout) -> Iterator[tuple[Action, Quantified]]:

@@ -12,15 +12,17 @@ from dataclasses import dataclass
 from itertools import chain, combinations, islice, product
 from math import prod
 
-from accordant.inference.atoms.atom import Kind, Word, in_turn, occurrences
+from accordant.inference.atoms.atom import in_turn, occurrences
 from accordant.inference.denial.acknowledgements import terms_of
+from accordant.inference.denial.clauses import denial, positive
 from accordant.inference.denial.flow import Place
 from accordant.inference.denial.records import ABSENT, Record, Records
 from accordant.inference.denial.states import Row, State
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.table import library
 from accordant.model.forms import instantiate
 from accordant.model.sorts import OrderedSort, RoleSort, SetSort
+from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -36,7 +38,6 @@ from accordant.model.term import (
     Var,
     exists,
     free_variables,
-    negation,
     subterms,
     symbols_of,
 )
@@ -84,9 +85,10 @@ class Frame:
         self._roles = {declaration.sort for declaration in self._model.sorts_of(RoleSort)}
         self._own = [[*part.columns, *self._reads(part, part.columns)] for part in self._parts]
         crossing = (term for part in self._parts for term in self._reads(part, self.columns))
-        self.terms: list[Term] = [*dict.fromkeys(chain(*self._own, crossing))]
+        terms = dict.fromkeys(chain(*self._own, crossing))
+        self.terms: list[Term] = [term for term in terms if term.sort not in records.hidden]
         self.literals: list[Literal] = []
-        self._names = {term: f"t{number}" for number, term in enumerate(self.terms)}
+        self._names = {term: f"t{number}" for number, term in enumerate(terms)}
         self._run = records.compiler.function(
             [self._names[variable] for variable in self.columns], [*self._code()]
         )
@@ -109,7 +111,7 @@ class Frame:
         self._mentions: dict[Symbol, list[int]] = {}
         for number, literal in enumerate(self.literals):
             for symbol in symbols_of(literal.formula):
-                if symbol.mutable and not isinstance(_positive(literal.formula), Quantified):
+                if symbol.mutable and not isinstance(positive(literal.formula), Quantified):
                     self._mentions.setdefault(symbol, []).append(number)
 
     # --- terms and literals -------------------------------------------------------------------
@@ -170,7 +172,7 @@ class Frame:
             name = names[variable]
             yield f"has_{name} = {name} != {ABSENT}; {name} *= has_{name}"
         known: dict[Term, str] = {variable: names[variable] for variable in self.columns}
-        for term in self.terms[len(self.subjects[0].columns) :]:
+        for term in self.terms:
             if term not in known:
                 yield f"{names[term]} = {compiler.text(term, known)}"
                 known[term] = names[term]
@@ -190,7 +192,7 @@ class Frame:
             lost = (names[term] for term in self.terms if variable in free_variables(term))
             yield f"if not has_{names[variable]}:"
             yield f" m &= {sum(keep << i for i, keep in enumerate(kept))}"
-            yield f" {' = '.join(lost)} = {ABSENT - 1}"
+            yield f" {' = '.join(lost) or '_'} = {ABSENT - 1}"
         yield f"return m, ({''.join(f'{names[term]},' for term in self.terms if self._single)})"
 
     def _named_in(self, formula: Term) -> list[str]:
@@ -332,7 +334,7 @@ class Frame:
                     rest = [v for v in one.columns.values() if v not in given]
                     own = [*part.columns]
                     choices = [
-                        constants(self._records, v.sort) or [x for x in own if x.sort == v.sort]
+                        constants(self._model, v.sort) or [x for x in own if x.sort == v.sort]
                         for v in rest
                     ]
                     for row in islice(product(*choices), _WAYS):
@@ -406,48 +408,12 @@ class Frame:
     def lemma(self, numbers: Iterable[int], conclusion: Term | None = None) -> Lemma:
         """Return that no binding has all of some literals, unless a `conclusion` holds."""
         said = [self.literals[number].formula for number in numbers]
-        said += [] if conclusion is None else [negation(conclusion)]
-        used = set[Var]().union(*map(free_variables, said))
-        anchors = [term for part in self._parts for term in part.parts(used)]
-        terms = [*anchors, *said]
-        while joins := [t for t in terms if isinstance(t, Equal) and _is_variable(t.left, t.right)]:
-            assert isinstance(joins[0].right, Var)
-            terms = [instantiate(term, {joins[0].right: joins[0].left}) for term in terms]
-            terms = [TRUE if isinstance(t, Equal) and t.left == t.right else t for t in terms]
-        seen = [v for term in terms for v in occurrences(term)]
-        once = [v for v in self.columns if seen.count(v) == 1]
-        parts = []
-        for number, term in enumerate(terms):
-            kind: Kind = "whole"
-            if number < len(anchors):
-                term, kind = exists(once, term), "atom"
-            elif conclusion is not None and number == len(terms) - 1:
-                kind = "conclusion"
-            if term != TRUE:
-                parts.append(self._part(term, kind))
-        return Lemma.numbered([v.sort for v in self.columns], [*dict.fromkeys(parts)])
-
-    def _part(self, literal: Term, kind: Kind) -> Part:
-        row, term = in_turn(self.columns, _positive(literal))
-        symbols = symbols_of(term)
-        if not any(symbol.mutable for symbol in symbols):
-            kind = "tie" if isinstance(term, Apply) and term.symbol.unique else "order"
-        formals = tuple(Var(f"x{i}", variable.sort) for i, variable in enumerate(row))
-        cost = 4 + 3 * sum(symbol.mutable for symbol in symbols)
-        word = Word(formals, term, cost, kind)
-        return Part(word, tuple(map(self.columns.index, row)), not isinstance(literal, Not))
+        used = set[Var]().union(*map(free_variables, (*said, conclusion or TRUE)))
+        return denial([term for part in self._parts for term in part.parts(used)], said, conclusion)
 
 
-def constants(records: Records, sort: Sort) -> list[Term]:
+def constants(model: Model, sort: Sort) -> list[Term]:
     """Return the elements of a sort that has a fixed list of them."""
     if sort == BOOL:
         return [FALSE, TRUE]
-    return [Element(name, sort) for name in records.model.enums.get(sort, ())]
-
-
-def _positive(literal: Term) -> Term:
-    return literal.operand if isinstance(literal, Not) else literal
-
-
-def _is_variable(*terms: Term) -> bool:
-    return all(isinstance(term, Var) for term in terms)
+    return [Element(name, sort) for name in model.enums.get(sort, ())]

@@ -18,7 +18,7 @@ from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import FORMALS
 from accordant.inference.denial.frames import Frame
 from accordant.inference.denial.origins import Origins
-from accordant.inference.denial.records import Record, Records
+from accordant.inference.denial.records import WHOLE, Record, Records, Slice
 from accordant.inference.denial.states import Row, State, numbering, state_of
 from accordant.inference.lemma import Lemma
 from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
@@ -60,15 +60,19 @@ class _Source:
 class Language:
     """Finds lemmas that all `evidence` satisfies, and all states that were supposed reachable."""
 
-    def __init__(self, evidence: Evidence, deadline: Deadline, level: int) -> None:
+    def __init__(
+        self, evidence: Evidence, deadline: Deadline, level: int, part: Slice = WHOLE
+    ) -> None:
         """Each `level` allows one literal more."""
         self._evidence, self._model, self._deadline = evidence, evidence.model, deadline
         self._level = level
         self._states = [State(*one) for one in evidence.some_states(_STATES)]
-        self._records = Records(self._model, self._states)
+        self._records = Records(self._model, self._states, part)
         self._phrases = Phrases(self._model)
         subjects = self._records.subjects
-        paired = combinations_with_replacement([s for s in subjects if not s.alone], 2)
+        paired = combinations_with_replacement(
+            [s for s in subjects if part.joins and not s.alone], 2
+        )
         self._shapes: list[tuple[Record, ...]] = [*((one,) for one in subjects), *paired]
         self._frames: dict[tuple[Record, ...], Frame] = {}
         self._origins: dict[Frame, list[Origins]] = {}
@@ -76,7 +80,6 @@ class Language:
         self._lemma = cache(self._new_lemma)
         self._true: set[Lemma] = set()
         self._avoided: set[Lemma] = set()
-        self.gave_up = False
 
     def avoid(self, lemma: Lemma) -> None:
         """Never offer a lemma again."""

@@ -33,7 +33,7 @@ class Origins:
         tests = []
         for column, variable in enumerate(origin.columns):
             values = {t: f"t[{i}]" for i, t in enumerate(frame.terms) if t.sort == variable.sort}
-            values |= {t: str(i) for i, t in enumerate(constants(records, variable.sort))}
+            values |= {t: str(i) for i, t in enumerate(constants(records.model, variable.sort))}
             for term, value in values.items():
                 tests.append(f"(r[{column}] == {value}) << {len(self._pairs)}")
                 self._pairs.append((variable, term))
@@ -44,7 +44,9 @@ class Origins:
         self._telling = sum(
             1 << i
             for i, (variable, term) in enumerate(self._pairs)
-            if not (fields and (variable.sort in roles or term in constants(records, term.sort)))
+            if not (
+                fields and (variable.sort in roles or term in constants(records.model, term.sort))
+            )
         )
         self.near = (
             sum(

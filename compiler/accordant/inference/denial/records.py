@@ -28,6 +28,7 @@ from accordant.model.term import (
     BOOL,
     TRUE,
     Apply,
+    Sort,
     Symbol,
     Term,
     Var,
@@ -137,19 +138,34 @@ class Record:
         return compiler.function((), [" " * depth + line for depth, line in enumerate(lines)])
 
 
+@dataclass(frozen=True, slots=True)
+class Slice:
+    """A part of the language: without `hidden` symbols and sorts, and perhaps without `joins` of
+    two records, as in origins."""
+
+    hidden: Collection[Symbol | Sort] = ()
+    joins: bool = True
+
+
+WHOLE = Slice()
+
+
 class Records:
     """The records of a model. Some reachable `states` show which fields belong together.
 
     `subjects`: what lemmas quantify over. `origins`: what they may say exists. `symbols`: the
-    variables, constants and histories that the properties depend on.
+    variables, constants and histories that the properties depend on, as far as the `part` has them.
     """
 
-    def __init__(self, model: Model, states: Sequence[State]) -> None:
+    def __init__(self, model: Model, states: Sequence[State], part: Slice = WHOLE) -> None:
         self.model, self.compiler, self._states = model, Compiler(model), states
-        self.symbols, self.near = _cone(model), near_places(model)
+        self.hidden = part.hidden
+        self.symbols = [symbol for symbol in cone(model) if symbol not in part.hidden]
+        self.near = near_places(model)
         self._below = cache(self._find_below)
         self._requests = cache(lambda reply: [*self._find_requests(reply)])
-        self.acknowledgements = acknowledgements(model, self._is_bounded)
+        every = acknowledgements(model, self._is_bounded) if part.joins else []
+        self.acknowledgements = [one for one in every if one.message not in part.hidden]
         self._plain = {s: self._history(s) for s in self.symbols if s.is_history}
         self.subjects = [
             *(replace(self._with_request(r)) for r in self._plain.values()),
@@ -159,7 +175,8 @@ class Records:
             replace(r) for r in self.subjects if r.atom and not (r.held or r.atom.symbol.is_history)
         )
         certificates = (r for one in self.acknowledgements for r in self._certificates(one))
-        self.origins = [*map(self._as_origin, self._plain.values()), *stored, *certificates]
+        origins = [*map(self._as_origin, self._plain.values()), *stored, *certificates]
+        self.origins = origins if part.joins else []
 
     def places(self, record: Record, term: Term) -> set[Place]:
         """Return where the state has the value of a term of a record."""
@@ -340,7 +357,7 @@ def _row(symbol: Symbol, prefix: str) -> tuple[Var, ...]:
     return tuple(Var(f"{prefix}{i}", sort) for i, sort in enumerate(symbol.arguments))
 
 
-def _cone(model: Model) -> list[Symbol]:
+def cone(model: Model) -> list[Symbol]:
     """Return the symbols on which the properties, assertions and guards depend, in their order."""
     formulas = [TRUE, *(property_.formula for property_ in model.properties)]
     for action in model.actions:

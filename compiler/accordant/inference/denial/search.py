@@ -14,13 +14,15 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 
 from accordant.finite.successors import machine
 from accordant.inference.atoms.quorums import of_all_nodes
 from accordant.inference.denial.acknowledgements import comparisons, terms_of
 from accordant.inference.denial.language import Language
+from accordant.inference.denial.tiers import Tiers
 from accordant.inference.lemma import Lemma
+from accordant.inference.logs.schema import Schema
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.table import library
@@ -29,8 +31,10 @@ from accordant.inference.search.cti import Break, Claim
 from accordant.inference.search.cti_solver import Steps
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.loop import Search, Stuck
+from accordant.inference.search.sparse import SparseTransition
 from accordant.model.system import Action, Model
 from accordant.model.term import symbols_of
+from accordant.modelcheck.scope import Scope
 
 LEVELS = 3
 """Sizes of the language that are tried, each with one literal more."""
@@ -50,9 +54,6 @@ _GIVEN = 40
 _HUNT = 4
 """The most effort to refute a lemma before another one is found for its sake."""
 
-_FEWER_SECONDS = 3.0
-"""Seconds in which to do without lemmas before the prover is asked."""
-
 
 def is_applicable(model: Model) -> bool:
     """Whether the bounded language covers a model, and there is the C compiler that it takes."""
@@ -71,6 +72,22 @@ def compares_logs(model: Model) -> bool:
     return False
 
 
+def _fewest(
+    steps: Steps,
+    claim: Claim,
+    needs: Sequence[Claim],
+    free: Sequence[Claim],
+    action: Action | None = None,
+) -> Sequence[Claim]:
+    """Return a subset of what a claim `needs` in an instance, with fewest that are not `free`."""
+    for other in sorted((c for c in needs if c not in free), key=weight, reverse=True):
+        if other in needs:
+            rest = [*free, *(c for c in needs if c != other)]
+            fewer = steps.needed(claim, rest, soon=True, by=action)
+            needs = needs if fewer is None else fewer
+    return needs
+
+
 class DenialSearch(Search):
     """Makes the `argument` for a model from lemmas of the bounded language."""
 
@@ -81,10 +98,12 @@ class DenialSearch(Search):
         evidence: Evidence,
         seed: int,
         log: Callable[[str], None] = lambda text: None,
+        schema: Schema | None = None,
     ) -> None:
+        """`schema`: candidates about a log, of which the bounded language then says nothing."""
         super().__init__(steps, proofs, evidence, seed, log)
-        self._level = 0
-        self._guesses = self._language = Language(evidence, steps.deadline, self._level)
+        self._level, self._schema = 0, schema
+        self._guesses = self._language = self._tiers()
         self._is_real = False  # whether the prover's last counterexample satisfies all hypotheses
         self._hard: defaultdict[Claim, dict[Action, None]] = defaultdict(dict)
         self._kept: list[Claim] = []  # what was needed when the argument was last made smaller
@@ -92,6 +111,8 @@ class DenialSearch(Search):
 
     def run(self) -> Stuck | None:
         """See `Search`."""
+        if self._schema is not None:
+            self.argument.lemmas |= dict.fromkeys(self._schema.lemmas)
         while (broken := self._broken()) is not None:
             claim, found = broken
             if isinstance(claim, Lemma):
@@ -105,20 +126,26 @@ class DenialSearch(Search):
         kept = {*self.argument.closed()}
         self._drop([lemma for lemma in self.argument.lemmas if lemma not in kept])
         self._level += 1
-        self._language = Language(self._evidence, self.steps.deadline, self._level)
+        self._language = self._tiers()
         self._guesses, self._tidy = self._language, False
         self._records.clear()
         self._attempts.undecided.clear()
+
+    def _tiers(self) -> Tiers:
+        language, schema = partial(Language, self._evidence, self.steps.deadline), self._schema
+        if schema is None:
+            return Tiers([language(self._level)])
+        schema.begin_again()
+        return Tiers([schema, *(language(0, part) for part in schema.slices[: 2 + self._level])])
 
     # --- instances ----------------------------------------------------------------------------
 
     @cached_property
     def _large(self) -> Steps:
-        return Steps(
-            self.steps.model,
-            sizes.large(self.steps.model, self.steps.transition.scope),
-            self.steps.deadline,
-        )
+        return self._instance(sizes.large(self.steps.transition.model, self.steps.transition.scope))
+
+    def _instance(self, scope: Scope) -> Steps:
+        return Steps(self.steps.model, scope, self.steps.deadline, SparseTransition)
 
     def _settle(self, claim: Claim) -> bool:
         """Look for a step that breaks a claim: thoroughly in the first instance, briefly in others.
@@ -130,15 +157,19 @@ class DenialSearch(Search):
         kept = (other for other in self._kept if other in argument.lemmas)
         self._showing, known = first, [*dict.fromkeys((*argument.needed(), *kept))]
         needs: Sequence[Claim] | None = argument.needs.pop(claim, None)
-        for some in (known, argument.claims):
-            needs = first.needed(claim, some) if needs is None else needs
+        basic = [*known, *(x for x in argument.lemmas if self._is_basic(x))]
+        pools = [known, *([basic] if self._schema else []), argument.claims]
+        for some in pools if needs is None else ():
+            if (needs := first.needed(claim, some)) is not None:
+                needs = _fewest(first, claim, needs, known)
+                break
         if needs is None:
             return False
         questions: list[tuple[Steps, Action | None]] = []
         questions += [] if self.steps is first else [(self.steps, None)]
         questions += [(self._large, action) for action in self._hard.get(claim, ())]
         for steps, action in questions:
-            for given in (needs, known, argument.claims):  # the fewer lemmas in use, the better
+            for given in (needs, *pools):  # the fewer lemmas in use, the better
                 used = steps.needed(claim, given, soon=True, by=action)
                 if not steps.has_step:
                     break
@@ -146,6 +177,7 @@ class DenialSearch(Search):
                 self._showing = steps
                 return False
             if used is not None:
+                used = _fewest(steps, claim, used, [*known, *needs], action)
                 needs = used if action is None else [*dict.fromkeys((*needs, *used))]
         argument.needs[claim] = tuple(needs)
         return True
@@ -156,8 +188,7 @@ class DenialSearch(Search):
     def _tidy_up(self) -> None:
         """Go on with longer orders first: among three values much is inductive by accident."""
         argument, first = self.argument, self._instances.first
-        scope = sizes.longer(first.model, first.transition.scope)
-        self.fewer(_FEWER_SECONDS)
+        scope = sizes.longer(first.transition.model, first.transition.scope)
         self._tidy, self._slow = True, False
         self._kept = argument.needed()
         if self.steps is first and scope != first.transition.scope:
@@ -165,7 +196,7 @@ class DenialSearch(Search):
             self._sample(sizes.deep(first.model, first.transition.scope))
             needed = argument.needed()
             self._drop([x for x in argument.lemmas if x not in needed and x not in argument.needs])
-            self.steps = Steps(first.model, scope, first.deadline)
+            self.steps = self._instance(scope)
             self._instances.grow_to(self.steps)
             self._stale, self._tidy = {*argument.needs}, False
 
@@ -178,13 +209,20 @@ class DenialSearch(Search):
         """Prove a claim, or one more of its obligations; False if a step seems to break it."""
         argument, attempts, proofs = self.argument, self._attempts, self.proofs
         self._log(f"{len(argument.lemmas)} invariants found, {len(argument.proved)} proved")
+        needs = attempts.given(claim)
+
+        def hypotheses(action: Action) -> Sequence[Claim] | None:
+            core = self.steps.needed(claim, needs, soon=True, by=action)
+            return None if core is None else _fewest(self.steps, claim, core, (), action)
+
+        proofs.prove_each(claim, [*needs, *argument.plain], hypotheses)
         if attempts.prove(claim):
             return True
         self._is_real = True
         if (action := proofs.undecided) is None:
             return False
         # A new solver is much quicker than one that has seen all lemmas.
-        steps = Steps(self.steps.model, self.steps.transition.scope, self.steps.deadline)
+        steps = self._instance(self.steps.transition.scope)
         given = self._least(claim, action, steps)
         while not proofs.again(claim, given, ()):
             if proofs.undecided is not None or (found := proofs.breaking()) is None:
@@ -294,7 +332,10 @@ class DenialSearch(Search):
         asked = len(self._records[lemma].asked)
         # That an instance can do without a lemma says little once the prover needs it.
         doubtful = found is None or (asked > 0 if found.whole else not self._is_real)
-        if self._hunt(lemma, min(1 + asked, _HUNT)) or (doubtful and self._spare(lemma)):
+        is_due = asked % _HUNT == (_HUNT - 1 if self._is_basic(lemma) else 0)
+        if is_due and self._hunt(lemma, min(1 + asked, _HUNT)):
+            return
+        if doubtful and self._spare(lemma):
             return
         if found is not None and self._exclude(lemma, found):
             return
@@ -307,10 +348,13 @@ class DenialSearch(Search):
             self._language.avoid(lemma)
         self._drop({lemma: None, **dict.fromkeys(refuted)})
 
+    def _is_basic(self, lemma: Lemma) -> bool:
+        return self._schema is not None and self._schema.is_basic(lemma)
+
     def _spare(self, lemma: Lemma) -> bool:
         """Drop a lemma and all that cannot do without it, unless a wanted claim is among these."""
         argument, record = self.argument, self._records[lemma]
-        if record.spared >= _SPARED:
+        if record.spared >= _SPARED or self._is_basic(lemma):
             return False
         gone, needs = {lemma: None}, dict(argument.needs)
         order = [claim for claim in argument.needed()[::-1] if claim in needs]
@@ -319,7 +363,7 @@ class DenialSearch(Search):
             others = [other for other in argument.claims if other not in gone]
             if (found := self.steps.needed(claim, others, soon=True)) is not None:
                 needs[claim] = tuple(found)
-            elif isinstance(claim, Lemma):
+            elif isinstance(claim, Lemma) and not self._is_basic(claim):
                 gone[claim] = None
             else:
                 return False

@@ -114,14 +114,14 @@ def _body(said: _Said) -> str:
     if len(indent + whole) <= _WIDTH:
         return "\n".join([*lines, indent + whole]) + "\n"
     if not given:
-        return "\n".join([*lines, _folded(indent + whole)]) + "\n"
+        return "\n".join([*lines, folded(indent + whole)]) + "\n"
     short = len(indent + given) <= _WIDTH
     parts = [given] if short else [cases[0], *(f"    and {part}" for part in cases[1:])]
     parts += [f"    implies {said.then[0]}", *(f"        and {part}" for part in said.then[1:])]
-    return "\n".join([*lines, *(_folded(indent + part) for part in parts)]) + "\n"
+    return "\n".join([*lines, *(folded(indent + part) for part in parts)]) + "\n"
 
 
-def _folded(line: str) -> str:
+def folded(line: str) -> str:
     """Break a line that is too long: after a quantifier, or before the weakest connective."""
     margin = len(line) - len(line.lstrip()) + 4
     lines = []

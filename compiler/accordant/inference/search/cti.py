@@ -7,7 +7,7 @@ The step depends on some cells of the state. Of states that agree in these, and 
 from __future__ import annotations
 
 import random
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 from typing import TypeAlias
@@ -50,6 +50,8 @@ class Break:
     """Whether it is to be excluded without saying that there is another row."""
     others: tuple[Structure, ...] = field(default=(), repr=False)
     """States with the same core in which all holds that is claimed; if none, that is not known."""
+    blocks: Callable[[Lemma], bool] | None = field(default=None, repr=False)
+    """Whether a lemma excludes all states with the same core, together with what is claimed."""
 
     def worlds(self, model: Model, chance: random.Random) -> Sample:
         """Return the state, and others that agree with it in the core."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from itertools import chain, combinations, product
 from operator import itemgetter
 from typing import TypeAlias
@@ -41,10 +42,12 @@ _SOON = 3_000
 class Steps:
     """The steps of one instance, and the claims made of its states."""
 
-    def __init__(self, model: Model, scope: Scope, deadline: Deadline) -> None:
+    def __init__(
+        self, model: Model, scope: Scope, deadline: Deadline, kind: type[Transition] = Transition
+    ) -> None:
         """Ground a step. Raises `OutOfTime` if the instance is too large."""
         self.model, self.deadline = model, deadline
-        self.transition = Transition(model, scope, deadline)
+        self.transition = kind(model, scope, deadline)
         self.ground, self._circuit = self.transition.before, self.transition.circuit
         self.sizes = {sort: len(elements) for sort, elements in self.ground.carriers.items()}
         self._solver = Solver()
@@ -61,7 +64,7 @@ class Steps:
         members = {symbol for quorum in model.quorums for symbol in quorum.relations}
         self._rows = [
             literal
-            for symbol in model.symbols
+            for symbol in self.transition.model.symbols
             if symbol.result == BOOL and symbol not in members
             for literal in self.ground.relations[symbol].values()
             if literal in self.transition.state
@@ -136,7 +139,7 @@ class Steps:
         """Return the literal of a word at each row, before the step or after it."""
         table = self._words.get((word, ground))
         if table is None:
-            holds, table = ground.formula(scoped(word.term)), {}
+            holds, table = self.transition.formula(scoped(word.term), ground), {}
             for row in ground.rows([formal.sort for formal in word.formals]):
                 for formal, place in zip(word.formals, row, strict=True):
                     ground.bind(formal, place)
@@ -269,10 +272,20 @@ class Steps:
         true = self._solver.model
         true = self._least(true, self._core(claim, true))
         core, step = self._core(claim, true), self.transition.step(true)
-        state, cells = self.ground.structure(true), self.transition.cells(core)
+        state, cells = self.transition.structure(true), self.transition.cells(core, true)
         question = [*self._asked, *self._chosen(true), *core]
         more = self._others(question, true) if others else ()
-        return Break(state, cells, step, self.sizes, others=more)
+        blocks = partial(self._blocks, question)
+        return Break(state, cells, step, self.sizes, others=more, blocks=blocks)
+
+    def _blocks(self, question: Clause, lemma: Lemma) -> bool:
+        is_new, on = lemma not in self._on, self._switch(lemma)
+        possible = self._solver.solve(
+            [*(x for x in question if x != -on), on], self.deadline, _SOON
+        )
+        if possible and is_new:
+            self.forget(lemma)
+        return not possible
 
     def _others(self, question: Clause, true: frozenset[Literal]) -> tuple[Structure, ...]:
         """Return the states of other answers, which differ from one where they can."""
@@ -281,7 +294,7 @@ class Steps:
         for _ in range(_OTHERS):
             self._solver.prefer([x if self._chance.random() < 0.3 else -x for x in free])
             self._solver.solve(question, self.deadline)
-            found.append(self.ground.structure(self._solver.model))
+            found.append(self.transition.structure(self._solver.model))
         self._solver.prefer([-x for x in free if x in rows])
         return tuple(found)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import dataclasses
 import time
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice, product
 from math import prod
@@ -70,6 +70,22 @@ class Proofs(Ledger):
             if not self._attempt(task, ranks, WORK // 3):
                 return None
         return [*dict.fromkeys(other for other, _ in self.uses(claim))]
+
+    def prove_each(
+        self,
+        claim: Claim,
+        allowed: Collection[Claim],
+        hypotheses: Callable[[Action], Sequence[Claim] | None],
+    ) -> None:
+        """Try each open obligation of a claim with the `hypotheses` for its action alone.
+
+        `needed` keeps the proofs. One that leans on a claim which is not `allowed` is open.
+        """
+        for task in self._tasks_of(claim):
+            known, action = self._cores.get(task.digest), task.obligation.action
+            if action is not None and (known is None or not {*known} <= {claim, *allowed}):
+                if (given := hypotheses(action)) is not None:
+                    self._attempt(task, _ranked(claim, given, ()), WORK)
 
     def among(
         self, claims: Sequence[Claim], hints: Mapping[Claim, Collection[Claim]]

@@ -17,6 +17,7 @@ from itertools import combinations
 from typing import TypeVar
 
 from accordant.deadline import Deadline, OutOfTime
+from accordant.finite.structure import Structure
 from accordant.inference.search.cti import Core
 from accordant.model.forms import numbered, rename
 from accordant.model.system import Action, Model
@@ -35,7 +36,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.modelcheck.bmc.expansion import MOST_VARIABLES
-from accordant.modelcheck.bmc.ground import Choice, Grounder, Place, PlaceRow
+from accordant.modelcheck.bmc.ground import Choice, Formula, Grounder, Place, PlaceRow
 from accordant.modelcheck.bmc.sat import Clause, Literal
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Step
@@ -71,7 +72,7 @@ class Transition:
 
     def __init__(self, model: Model, scope: Scope, deadline: Deadline) -> None:
         """Raises `OutOfTime`, also if the instance is too large."""
-        self.model, self.scope = model, scope
+        self.model, self.scope, self.actions = model, scope, model.actions
         before = self.before = _Remembering(model, scope)
         self.circuit = before.circuit
         for successor in model.counters.values() if scope.free_quorums else ():
@@ -105,11 +106,20 @@ class Transition:
 
     def holds(self, action: Action, formula: Term) -> Literal:
         """Return the literal of a formula over the parameters of an action."""
-        return self.before.closed(rename(formula, numbered("b"), self._parameters[action.name]))
+        given = rename(formula, numbered("b"), self._parameters[action.name])
+        return self.formula(given, self.before)()
+
+    def formula(self, term: Term, ground: Grounder) -> Formula:
+        """Compile a formula for the state `before` or `after` the step."""
+        return ground.formula(term)
+
+    def structure(self, true: Collection[Literal]) -> Structure:
+        """Return the state before the step where some literals are true."""
+        return self.before.structure(true)
 
     def step(self, true: Collection[Literal]) -> Step:
         """Return the step that is taken where some literals are true."""
-        action = next(a for a in self.model.actions if self.taken[a.name] in true)
+        action = next(a for a in self.actions if self.taken[a.name] in true)
         arguments = {
             parameter: self.before.carriers[parameter.sort][place]
             for parameter, term in self._parameters[action.name].items()
@@ -118,8 +128,8 @@ class Transition:
         }
         return Step(action, arguments)
 
-    def cells(self, literals: Collection[Literal]) -> Core:
-        """Return what some literals say of the state before the step."""
+    def cells(self, literals: Collection[Literal], true: Collection[Literal]) -> Core:
+        """Return what some of the `true` literals say of the state before the step."""
         before, found = self.before, Core()
         for literal in literals:
             symbol, places = self._cells[abs(literal)]

@@ -1,0 +1,73 @@
+"""Formulas of the form "premises imply a conclusion" as lemmas."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from accordant.inference.atoms.atom import Kind, Word, in_turn, occurrences
+from accordant.inference.lemma import Lemma, Part
+from accordant.model.forms import instantiate
+from accordant.model.term import (
+    FALSE,
+    TRUE,
+    Apply,
+    Equal,
+    Not,
+    Term,
+    Var,
+    conjuncts,
+    exists,
+    free_variables,
+    negation,
+    symbols_of,
+)
+
+
+def clause(premises: Iterable[Term], conclusion: Term = FALSE) -> Lemma:
+    """Return that some premises imply a conclusion, for all values of their free variables."""
+    parts = [part for premise in premises for part in conjuncts(premise)]
+    rows = [p for p in parts if isinstance(p, Apply) and p.symbol.mutable and len(p.arguments) > 1]
+    others = [part for part in parts if part not in rows]
+    return denial(rows, others, None if conclusion == FALSE else conclusion)
+
+
+def denial(rows: Sequence[Term], literals: Sequence[Term], conclusion: Term | None) -> Lemma:
+    """Return that no `rows` have all of some literals, unless a `conclusion` holds."""
+    terms = [*rows, *literals, *([] if conclusion is None else [negation(conclusion)])]
+    while joins := [t for t in terms if isinstance(t, Equal) and _is_variable(t.left, t.right)]:
+        assert isinstance(joins[0].right, Var)
+        terms = [instantiate(term, {joins[0].right: joins[0].left}) for term in terms]
+        terms = [TRUE if isinstance(t, Equal) and t.left == t.right else t for t in terms]
+    seen = [v for term in terms for v in occurrences(term) if v in free_variables(term)]
+    variables = [*dict.fromkeys(seen)]
+    once = [v for v in variables if seen.count(v) == 1]
+    parts = []
+    for number, term in enumerate(terms):
+        kind: Kind = "whole"
+        if number < len(rows):
+            term, kind = exists(once, term), "atom"
+        elif conclusion is not None and number == len(terms) - 1:
+            kind = "conclusion"
+        if term != TRUE:
+            parts.append(_part(variables, term, kind))
+    return Lemma.numbered([v.sort for v in variables], [*dict.fromkeys(parts)])
+
+
+def positive(literal: Term) -> Term:
+    """Return a literal without its negation."""
+    return literal.operand if isinstance(literal, Not) else literal
+
+
+def _part(variables: Sequence[Var], literal: Term, kind: Kind) -> Part:
+    row, term = in_turn(variables, positive(literal))
+    symbols = symbols_of(term)
+    if kind != "conclusion" and not any(symbol.mutable for symbol in symbols):
+        kind = "tie" if isinstance(term, Apply) and term.symbol.unique else "order"
+    formals = tuple(Var(f"x{i}", variable.sort) for i, variable in enumerate(row))
+    cost = 4 + 3 * sum(symbol.mutable for symbol in symbols)
+    word = Word(formals, term, cost, kind)
+    return Part(word, tuple(map(variables.index, row)), not isinstance(literal, Not))
+
+
+def _is_variable(*terms: Term) -> bool:
+    return all(isinstance(term, Var) for term in terms)

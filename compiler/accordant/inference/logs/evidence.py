@@ -1,0 +1,65 @@
+"""Samples for lemmas about histories that are equal to their formulas.
+
+A formula that stays true once it holds is its own history. To record it would slow down each
+sampled step, so it is evaluated when a lemma asks for it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import cache
+from typing import Any
+
+from msgspec.structs import replace
+
+from accordant.inference.lemma import Lemma
+from accordant.inference.sampling.evidence import Evidence
+from accordant.model.forms import numbered, rename, transform
+from accordant.model.system import Model
+from accordant.model.term import Apply, Symbol, Term, Var
+
+Bodies = Mapping[Symbol, tuple[tuple[Var, ...], Term]]
+
+
+class DefiningEvidence(Evidence):
+    """Samples a model without the relations that have `definitions`."""
+
+    def __init__(self, definitions: Bodies, model: Model, *more: Any, **options: Any) -> None:
+        def kept(updates: Sequence[Any]) -> tuple[Any, ...]:
+            return tuple(update for update in updates if update.symbol not in definitions)
+
+        smaller = replace(
+            model,
+            symbols=tuple(symbol for symbol in model.symbols if symbol not in definitions),
+            initial=kept(model.initial),
+            actions=tuple(replace(a, updates=kept(a.updates)) for a in model.actions),
+        )
+        super().__init__(smaller, *more, **options)
+        self._definitions, self._plain = definitions, cache(self._without_definitions)
+
+    def allows(self, lemma: Lemma) -> bool:
+        """See `Evidence`."""
+        return super().allows(self._plain(lemma))
+
+    def refuted(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
+        """See `Evidence`."""
+        found = {*super().refuted([*map(self._plain, lemmas)])}
+        return [lemma for lemma in lemmas if self._plain(lemma) in found]
+
+    def hunt(self, lemma: Lemma, effort: int = 1) -> bool:
+        """See `Evidence`."""
+        return super().hunt(self._plain(lemma), effort)
+
+    def _without_definitions(self, lemma: Lemma) -> Lemma:
+        fresh = numbered("d")
+
+        def expanded(atom: Apply) -> Term:
+            if atom.symbol not in self._definitions:
+                return atom
+            formals, body = self._definitions[atom.symbol]
+            given = dict(zip(formals, atom.arguments, strict=True))
+            return transform(rename(body, fresh, given), expanded)
+
+        words = (replace(p.word, term=transform(p.word.term, expanded)) for p in lemma.parts)
+        parts = (replace(part, word=word) for part, word in zip(lemma.parts, words, strict=True))
+        return Lemma(lemma.sorts, tuple(parts))

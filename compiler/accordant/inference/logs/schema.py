@@ -1,0 +1,167 @@
+"""The candidate lemmas about a replicated log that the samples allow.
+
+They have the shape that proofs of such protocols have (see `basics` and `meanings`). Each family
+gives the lemmas with the fewest guards. Like all candidates, they count only once they are proved.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import cache, partial
+from itertools import combinations
+
+from accordant.deadline import Deadline
+from accordant.finite.compiled import Program
+from accordant.finite.indexes import Indexes
+from accordant.finite.normal import Normalizer
+from accordant.finite.structure import Structure
+from accordant.inference.atoms.atom import FORMALS
+from accordant.inference.declaration import Declaration
+from accordant.inference.denial.clauses import clause, positive
+from accordant.inference.lemma import Lemma
+from accordant.inference.logs.basics import basics, recorded
+from accordant.inference.logs.formulas import Family, Formulas
+from accordant.inference.logs.histories import Histories
+from accordant.inference.logs.meanings import Meanings, Place, places
+from accordant.inference.logs.shape import Log
+from accordant.inference.logs.slices import slices
+from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
+from accordant.inference.sampling.evidence import Evidence
+from accordant.inference.search.cti import Break
+from accordant.model.term import Equal, Not, Term, symbols_of
+
+_GUARDS = 2
+"""Optional premises of one lemma at most."""
+
+
+class Schema:
+    """`slices`: the parts of the bounded language that supply the rest, the smallest first."""
+
+    def __init__(
+        self, evidence: Evidence, log: Log, histories: Histories, deadline: Deadline
+    ) -> None:
+        self._evidence, self._model, self._deadline = evidence, histories.model, deadline
+        self.histories = histories
+        self._phrases = Phrases(self._model)
+        self._formulas = Formulas(self._model, log, histories)
+        self.slices = slices(self._model, log, histories)
+        self._compiled = cache(_compiled)
+        self._found: dict[Family, list[Lemma]] = {}
+        self._avoided: set[Lemma] = set()
+        self._offered: dict[Lemma, tuple[Place | None, Family]] = {}
+
+    def begin_again(self) -> None:
+        """Offer all lemmas that the evidence allows, also those that have failed before."""
+        for known in (self._found, self._avoided, self._offered):
+            known.clear()
+        for family in basics(self._formulas):
+            self._offer(None, family)
+        for place in places(self._formulas):
+            self._read(place)
+
+    @property
+    def lemmas(self) -> list[Lemma]:
+        """The lemmas that have not failed."""
+        return [*self._offered]
+
+    def is_basic(self, lemma: Lemma) -> bool:
+        """Whether a lemma is about the log and its history alone."""
+        return lemma in self._offered and self._offered[lemma][0] is None
+
+    def declarations(self, lemmas: Sequence[Lemma]) -> tuple[list[Declaration], list[Lemma]]:
+        """Return the histories that some lemmas need, and the lemmas that these do not imply."""
+        implied = {clause(one.premises, one.conclusion) for one in recorded(self._formulas)}
+        used = {symbol for lemma in lemmas for symbol in symbols_of(lemma.formula)}
+        return [*self.histories.declarations(used)], [x for x in lemmas if x not in implied]
+
+    def avoid(self, lemma: Lemma) -> None:
+        """Offer the next weaker lemmas in place of one that has failed."""
+        if lemma in self._offered:
+            place, family = self._offered.pop(lemma)
+            self._avoided.add(lemma)
+            self._found.pop(family, None)
+            if place is None:
+                self._offer(None, family)
+            else:
+                self._read(place)
+
+    def suppose(self, states: Collection[Structure], lemmas: Collection[Lemma]) -> list[Lemma]:
+        """Return those of some lemmas that exclude one of some states, and avoid them."""
+        own = (lemma for lemma in lemmas if lemma in self._offered)
+        refuted = [lemma for lemma in own if not all(map(self._compiled(lemma), states))]
+        for lemma in refuted:
+            self.avoid(lemma)
+        return refuted
+
+    def against(self, found: Break, known: Collection[object]) -> Iterator[Lemma]:
+        """Yield the lemmas that exclude the state before a step, but for `known` ones."""
+        seen, state = {*known}, found.state
+        while waiting := [lemma for lemma in self._offered if lemma not in seen]:
+            seen.update(waiting)
+            for lemma in (lemma for lemma in waiting if not self._compiled(lemma)(state)):
+                if self._evidence.allows(lemma):
+                    yield lemma
+                else:
+                    self.avoid(lemma)
+
+    def _read(self, place: Place) -> None:
+        offer = partial(self._offer, place)
+        Meanings(self._formulas, place, lambda family: bool(self._strongest(family)), offer).offer()
+
+    def _offer(self, place: Place | None, family: Family) -> bool:
+        lemmas = self._strongest(family)
+        for lemma in lemmas:
+            self._offered.setdefault(lemma, (place, family))
+        return bool(lemmas)
+
+    def _strongest(self, family: Family) -> list[Lemma]:
+        if family in self._found:
+            return self._found[family]
+        self._deadline.check()
+        found = self._found[family] = []
+        enough: list[tuple[Term, ...]] = []
+        for count in range(_GUARDS + 1):
+            for guards in combinations(family.guards, count):
+                if count > len({*map(_subject, guards)}) or any(_imply(guards, g) for g in enough):
+                    continue
+                premises = (*family.premises, *guards)
+                lemma = clause(premises, family.conclusion)
+                if lemma in self._avoided or any(len(p.row) > FORMALS for p in lemma.parts):
+                    continue
+                if self._evidence.allows(lemma):
+                    enough.append(guards)
+                    is_vacuous = bool(guards) and self._evidence.allows(clause(premises))
+                    found += [lemma] * (not is_vacuous and self._is_sayable(lemma))
+        return found
+
+    def _is_sayable(self, lemma: Lemma) -> bool:
+        try:
+            for part in lemma.parts:
+                self._phrases.say(part.word.term, name_variables(part.word.formals, ()))
+        except Unsayable:
+            return False
+        return True
+
+
+def _compiled(lemma: Lemma) -> Callable[[Structure], object]:
+    program = Program((), Indexes(), {})
+    program.normalizer = Normalizer()  # of quorums no more is known here than the facts
+    result = program.expression(program.normalizer.term(lemma.formula))
+    program.lines.append(f"return {result}")
+    return program.build()[1]
+
+
+def _subject(guard: Term) -> Term:
+    """Return the value that a guard tests."""
+    test = positive(guard)
+    return test.left if isinstance(test, Equal) else test
+
+
+def _imply(guards: Sequence[Term], others: Sequence[Term]) -> bool:
+    """Whether each of the other guards is among some, or excludes another member of an enum."""
+    fixed = {_subject(one) for one in guards if isinstance(one, Equal)}
+    return all(
+        other in guards
+        or (isinstance(other, Not) and _subject(other) in fixed and other.operand not in guards)
+        for other in others
+    )
