@@ -6,7 +6,7 @@ where it says nothing of a function, that has its least value, as at the beginni
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Set
 from fractions import Fraction
 from functools import cached_property
 from itertools import product
@@ -28,6 +28,19 @@ class Name(NamedTuple):
     sort: Sort
     symbol: Symbol | None = None
     arguments: tuple[Name, ...] = ()
+
+
+class _Rows(frozenset[Row]):
+    """Rows in a fixed order, so that the instances which are seen first do not depend on hashes."""
+
+    def __init__(self, rows: Collection[Row]) -> None:
+        self._order = rows
+
+    def __iter__(self) -> Iterator[Row]:
+        return iter(self._order)
+
+    def __sub__(self, other: Set[object]) -> frozenset[Row]:
+        return _Rows([row for row in self._order if row not in other])
 
 
 class Candidate:
@@ -84,11 +97,11 @@ class Candidate:
         functions: dict[Symbol, dict[Row, Value]] = {}
         for sort, less in signature.orders.items():
             row = carriers[sort] = tuple(sorted(carriers[sort], key=lambda x: Fraction(str(x))))
-            relations[less] = frozenset((x, y) for i, y in enumerate(row) for x in row[:i])
+            relations[less] = _Rows([(x, y) for i, y in enumerate(row) for x in row[:i]])
         for symbol in signature.names:
             known = tables.get(symbol, {})
             if symbol.result == BOOL:
-                relations[symbol] = frozenset(known)
+                relations[symbol] = _Rows(known)
             else:
                 rows = product(*(carriers[sort] for sort in symbol.arguments))
                 functions[symbol] = {**dict.fromkeys(rows, carriers[symbol.result][0]), **known}
