@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 
 @dataclass(frozen=True, slots=True)
 class Declaration:
-    """An invariant as it stands in a spec: its name, and the lines of its declaration."""
+    """An invariant as it stands in a spec: its name, and the lines of its declaration.
+
+    `supports`: the names of the claims and actions whose proofs used it, if they are known.
+    """
 
     name: str
     text: str
+    supports: tuple[tuple[str, str], ...] = field(default=(), compare=False, repr=False)
 
     @property
     def is_auxiliary(self) -> bool:

@@ -49,7 +49,7 @@ from accordant.modelcheck.scope import Scope
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.facts import prove_facts
 from accordant.prove.verify import usable
-from accordant.verdict import Counterexample, Obligation
+from accordant.verdict import Counterexample, FactProved, FactResult, Obligation
 
 _AGAIN = 2
 """How often a search may come to a state that it can't exclude, and begin again."""
@@ -133,22 +133,24 @@ class _Problem:
         self.deadline = Deadline(options.seconds - min(_LAST_SECONDS, options.seconds / 10))
         self.schema: Schema | None = None
         self.facts = missing_facts(model, options.cache)
+        results = [*prove_facts(model, options.cache)] if model.facts else []
+        results += (FactResult("fact", one.fact.name, FactProved(), None) for one in self.facts)
         model = structs.replace(model, facts=(*model.facts, *(found.fact for found in self.facts)))
         self.taken = {p.name for p in model.properties} | {f.name for f in model.facts}
-        facts = usable(model, prove_facts(model, options.cache))
+        facts = usable(model, results)
         self.model = structs.replace(model, axioms=(*model.axioms, *facts))
 
     def _said(
         self, proofs: Ledger, needs: Mapping[Claim, Collection[Claim]]
     ) -> tuple[Declaration, ...]:
         """Return the lemmas among some proved claims, and the facts that the proofs lean on."""
-        uses: dict[Lemma, tuple[Lemma | str, str]] = {}
+        supports: dict[Lemma, list[tuple[Lemma | str, str]]] = {}
         for claim in needs:
             for other, action in proofs.uses(claim):
                 if isinstance(other, Lemma) and other in needs:
-                    uses.setdefault(
-                        other, (claim if isinstance(claim, Lemma) else claim.name, action)
-                    )
+                    user = claim if isinstance(claim, Lemma) else claim.name
+                    supports.setdefault(other, []).append((user, action))
+        uses = {lemma: users[0] for lemma, users in supports.items()}
         facts = [
             found.declaration for found in self.facts if found.fact.name in proofs.axioms(needs)
         ]
@@ -157,7 +159,7 @@ class _Problem:
         uses = {lemma: use for lemma, use in uses.items() if lemma in lemmas}
         taken = self.taken | {history.name for history in histories}
         model = self.schema.histories.model if self.schema else self.model
-        return (*facts, *histories, *declarations(model, lemmas, taken, uses))
+        return (*facts, *histories, *declarations(model, lemmas, taken, uses, supports))
 
 
 class _Finding(_Problem):

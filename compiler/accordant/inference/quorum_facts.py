@@ -13,8 +13,6 @@ from dataclasses import dataclass
 from itertools import combinations_with_replacement
 from typing import TypeAlias
 
-from msgspec.structs import replace
-
 from accordant.cache import Cache
 from accordant.inference.declaration import Declaration
 from accordant.inference.printing.names import snake
@@ -37,7 +35,7 @@ from accordant.model.term import (
     negation,
     subterms,
 )
-from accordant.prove.facts import prove_facts
+from accordant.prove.facts import prove_fact
 from accordant.verdict import FactProved
 
 _About: TypeAlias = "tuple[frozenset[Sort], int, bool]"
@@ -56,11 +54,7 @@ def missing_facts(model: Model, cache: Cache | None) -> tuple[QuorumFact, ...]:
     said = {_about(fact.formula) for fact in model.facts if fact.formula is not None}
     taken = declared_names(model)
     claims = [c for c in _claims(model, taken) if _about(c.fact.formula) not in said]
-    if not claims:
-        return ()
-    results = prove_facts(replace(model, facts=tuple(claim.fact for claim in claims)), cache)
-    proved = {r.name for r in results if r.kind == "fact" and isinstance(r.verdict, FactProved)}
-    found = [claim for claim in claims if claim.fact.name in proved]
+    found = [c for c in claims if isinstance(prove_fact(model, c.fact, cache).verdict, FactProved)]
     known = {*said, *(_about(claim.fact.formula) for claim in found)}
     return tuple(claim for claim in found if not _follows(_about(claim.fact.formula), known))
 

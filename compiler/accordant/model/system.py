@@ -402,12 +402,15 @@ class Property(Placed, frozen=True):
     """A formula that is to hold in every reachable state.
 
     A model's own properties are of the first two kinds; verdicts speak of assertions as well.
+    `supports`: of an inferred invariant, the claims and actions whose proofs used it. It is a hint
+    for the prover, and empty if nothing is known.
     """
 
     kind: Literal["safety", "invariant", "assertion"]
     name: str
     formula: Term
     span: Span | None = None
+    supports: tuple[tuple[str, str], ...] = ()
 
 
 class Possibility(Placed, frozen=True):

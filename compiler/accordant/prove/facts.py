@@ -37,14 +37,17 @@ def prove_facts(model: Model, cache: Cache | None = None) -> tuple[FactResult, .
 
     Proofs are remembered in `cache`; a run answered from it does not load the solver.
     """
-    results: list[FactResult] = []
-    for fact in model.facts:
-        results.append(_decide(model, "fact", fact.name, fact, None, cache))
+    results = [prove_fact(model, fact, cache) for fact in model.facts]
     for quorum in model.quorums:
         if quorum.base is None:  # a set need not have a quorum
             results.append(_decide(model, "available", quorum.sort.name, None, quorum, cache))
         results.append(_decide(model, "monotone", quorum.sort.name, None, quorum, cache))
     return tuple(results)
+
+
+def prove_fact(model: Model, fact: Fact, cache: Cache | None = None) -> FactResult:
+    """Return the verdict on one fact about the quorums of a model."""
+    return _decide(model, "fact", fact.name, fact, None, cache)
 
 
 def contradictory(model: Model) -> bool:

@@ -191,14 +191,15 @@ def _findings(
     """Yield the finding for each index that is still `wanted` when it is due, in any order."""
     if not indices:
         return
-    from accordant.prove.prover import Prover, Theory
+    from accordant.prove.hints import HintedProver
+    from accordant.prove.prover import Theory
     from accordant.prove.worker import Setup
 
     theory = Theory.of(work)
     alone = (crew is None and jobs <= 1) or len(indices) <= _FEW
     waiting = deque(indices)
     if alone or (crew is None and effort == "glance"):
-        prover, until = Prover(theory, seed), time.process_time() + _ALONE
+        prover, until = HintedProver(theory, seed), time.process_time() + _ALONE
         if not alone:
             waiting = deque(sorted(indices, key=lambda index: len(work.tasks[index].symbols)))
         while waiting and (alone or time.process_time() < until):

@@ -21,13 +21,22 @@ class Theory:
     total: tuple[Symbol, ...]
     members: Mapping[Sort, tuple[Element, ...]]
     sorts: tuple[DeclaredSort, ...] = ()
+    hints: tuple[tuple[str, frozenset[tuple[str, str]]], ...] = ()
+    """Names of properties, each with the claims and actions that it `supports`."""
 
     @staticmethod
     def of(work: Obligations) -> Theory:
         """Return the theory of some obligations."""
         model = work.model
+        hints = tuple((p.name, frozenset(p.supports)) for p in model.properties if p.supports)
         return Theory(
-            work.axioms, work.properties, model.symbols, work.total, work.members, model.sorts
+            work.axioms,
+            work.properties,
+            model.symbols,
+            work.total,
+            work.members,
+            model.sorts,
+            hints,
         )
 
 

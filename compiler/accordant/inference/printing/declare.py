@@ -56,10 +56,15 @@ class _Said:
 
 
 def declarations(
-    model: Model, lemmas: Sequence[Lemma], taken: Collection[str] = (), uses: Uses | None = None
+    model: Model,
+    lemmas: Sequence[Lemma],
+    taken: Collection[str] = (),
+    uses: Uses | None = None,
+    supports: Mapping[Lemma, Sequence[tuple[Lemma | str, str]]] | None = None,
 ) -> tuple[Declaration, ...]:
     """Return lemmas as invariants, in the same order, with names that are not `taken`.
 
+    `uses` has one use of a lemma for a comment, and `supports` all of them for the prover.
     Raises `Unsayable` if the language has no words for one of them.
     """
     phrases = Phrases(model)
@@ -68,20 +73,29 @@ def declarations(
     for one in _with_cases(_said(phrases, meaning) for meaning in meanings(lemmas)):
         names = chain(one.names, (f"{one.names[0]}_{number}" for number in count(2)))
         named[next(name for name in names if name not in taken and name not in named)] = one
-    comments = _comments(named, uses or {})
+    called: dict[Lemma | str, str] = {x: name for name, one in named.items() for x in one.lemmas}
+    comments = _comments(called, uses or {})
+
+    def supported(one: _Said) -> tuple[tuple[str, str], ...]:
+        every = (use for lemma in one.lemmas for use in (supports or {}).get(lemma, ()))
+        return tuple(
+            sorted({(called.get(c, c if isinstance(c, str) else ""), a) for c, a in every})
+        )
+
     return tuple(
-        Declaration(name, f"{comments.get(name, '')}invariant {name}:\n{_body(one)}")
+        Declaration(
+            name, f"{comments.get(name, '')}invariant {name}:\n{_body(one)}", supported(one)
+        )
         for name, one in named.items()
     )
 
 
-def _comments(named: Mapping[str, _Said], uses: Uses) -> dict[str, str]:
+def _comments(names: Mapping[Lemma | str, str], uses: Uses) -> dict[str, str]:
     """Return what the invariants that say most are for, by their names."""
-    names: dict[Lemma | str, str] = {x: name for name, one in named.items() for x in one.lemmas}
     longest = sorted(uses, key=lambda lemma: lemma.price, reverse=True)
     return {
         names[lemma]: f"# Needed to show that {action} preserves {names.get(claim, claim)}.\n"
-        for lemma in longest[: len(named) // _CARRYING]
+        for lemma in longest[: len({*names.values()}) // _CARRYING]
         for claim, action in [uses[lemma]]
         if names.get(claim) != names[lemma]
     }

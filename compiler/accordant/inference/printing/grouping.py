@@ -62,19 +62,38 @@ def meanings(lemmas: Iterable[Lemma]) -> list[Meaning]:
 
 
 def _subject(plain: Implication) -> Hashable:
-    """Return what those implications have in common that are said together with one."""
-    if not plain.given or asks_for(plain.formula, False):  # the prover takes all or nothing
+    """Return what those implications have in common that are said together with one.
+
+    The prover takes all of an invariant or nothing, and is slowed down by witnesses. So lemmas
+    that say where a row comes from are apart from the universal ones, and others with a witness,
+    such as a quorum, stay alone.
+    """
+    origin = asks_for(plain.formula, False)
+    if not plain.given or (origin and not _is_origin(plain)):
         return plain
     first, *rest = plain.given
     in_row = free_variables(first) if _cases(first) else ()
     if any(v.sort == INT and v not in in_row for v in plain.variables):
         return plain  # in a conjunction with others the integer would not be guarded
     if any(isinstance(part, Operation) for term in rest for part in subterms(term)):
-        return plain.given  # it may guard a variable too
-    if len(rest) > 1 or any(map(_cases, rest)) or not any(s.mutable for s in symbols_of(first)):
-        return plain.given
+        return origin, plain.given  # it may guard a variable too
+    if not any(s.mutable for s in symbols_of(first)):
+        return origin, plain.given
     fixed = ((a.symbol, *(x if _is_fixed(x) else None for x in a.arguments)) for a in _cases(first))
-    return tuple(fixed) or first
+    return origin, tuple(fixed) or first
+
+
+def _is_origin(plain: Implication) -> bool:
+    """Whether its only witnesses are the fields of rows that are left open."""
+
+    def is_row(term: Term) -> bool:
+        if isinstance(term, Quantified):
+            return term.kind == "exists" and is_row(term.body)
+        return all(map(is_row, term.operands)) if isinstance(term, Or) else type(term) is Apply
+
+    return not any(asks_for(term, True) for term in plain.given) and all(
+        is_row(term) or not asks_for(term, False) for term in plain.then
+    )
 
 
 def _together(group: dict[Lemma, Implication]) -> Meaning:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from accordant.inference.atoms.atom import occurrences
+from accordant.inference.atoms.atom import asks_for, occurrences
 from accordant.inference.printing.grouping import Meaning
 from accordant.inference.printing.implications import Implication
 from accordant.model.clocks import is_clock
@@ -44,6 +44,8 @@ def titles(meaning: Meaning) -> Iterator[str]:
     """Yield names for an invariant: the best, then longer ones that tell it from others."""
     given, (first, *others) = meaning.given, meaning.clauses
     if others and len(given) == 1:
+        if all(any(asks_for(term, False) for term in one.then) for one in meaning.clauses):
+            yield f"where_{_noun(given[0])}_comes_from"
         yield f"what_{_noun(given[0])}_means"
     name = _name(Implication((), given + first.given, first.then))
     yield name
