@@ -36,12 +36,13 @@ from benchmarks.checking import ROOT, source_tree
 from benchmarks.proofless import without_proof
 
 _RUN = """
-import json, os, sys
+import gc, json, os, sys
 from accordant.diagnostics import Source
 from accordant.infer.find import Options
 from accordant.infer.rivals import find_with_rivals
 from benchmarks.infer import compile_source, verdict
 
+gc.set_threshold(200_000)  # as the command does
 path, text, seconds, seed, jobs = json.load(sys.stdin)
 one = compile_source(Source(path, text))
 start = sum(os.times()[:4])

@@ -398,7 +398,9 @@ class Writer(Terms):
         combinations = 1
         for target in targets:
             combinations *= self.layout.planned(target.sort)
-        cost = max(1.0, combinations * _HELD) + rows / WORD
+        # With any size, each row that is looked at takes divisions by variables.
+        looked_at = rows if self.layout.any_size else combinations
+        cost = max(1.0, looked_at * _HELD) + rows / WORD
         return min(cost, _LIST) if any(t.sort in self.layout.ranged for t in targets) else cost
 
     def _range(self, term: Apply, search: _Search, cells: Cells) -> tuple[list[int], int]:
@@ -440,7 +442,7 @@ class Writer(Terms):
             f"for(u32 {at}=next_bit(s,{begin},{limit});{at}<{limit};"
             f"{at}=next_bit(s,{at}+1,{limit})){{"
         )
-        for column, argument in enumerate(term.arguments):
+        for column, argument in sorted(enumerate(term.arguments), key=lambda c: c[0] not in known):
             if column in fixed:
                 continue
             value = f"(int)(({at}-{begin})/{cells.strides[column]}%{cells.sizes[column]})"

@@ -61,10 +61,11 @@ class _Known:
 
 @dataclass
 class _Pool:
-    """States of one instance. The `rare` ones have refuted what was true of all until then."""
+    """States of one instance, up to a `limit`. The `rare` ones have refuted a lemma."""
 
     first: States
     common: _Known
+    limit: int
     rare: _Known | None = None
 
     @property
@@ -122,12 +123,12 @@ class Evidence:
                 first = beginning(self.model, scope, seed, self._native)
             except NoBeginning:
                 return None
-            return _Pool(first, self._discover(first, seed))
+            return _Pool(first, self._discover(self._limit, first, seed), self._limit)
 
         self._pools += filter(None, self._beside(pool, scopes))
 
-    def _discover(self, first: States, seed: int) -> _Known:
-        return self._known(first.discover(self._limit * _STEPS, self._limit, seed))
+    def _discover(self, limit: int, first: States, seed: int) -> _Known:
+        return self._known(first.discover(limit * _STEPS, limit, seed))
 
     def _beside(self, work: Callable[[_From, int], _To], items: Sequence[_From]) -> list[_To]:
         """Do something for each item, with a seed. Threads mostly wait for the compiler, and C."""
@@ -197,10 +198,7 @@ class Evidence:
         """Look at new states, of each instance in turn; return the lemmas that they refute."""
         if self._limit < self._states or not self._pools:
             self._limit = self._states
-            found = self._beside(self._discover, [pool.first for pool in self._pools])
-            for pool, known in zip(self._pools, found, strict=True):
-                pool.common = known
-            return [lemma for lemma in lemmas if not self.allows(lemma)]
+            return self._fill(self._pools, lemmas)
         self._anew += 1
         pool = self._pools[self._anew % len(self._pools)]
         count = pool.common.states.count
@@ -209,6 +207,22 @@ class Evidence:
             starts = starts.joined(pool.rare.states)
         self._learn(pool, starts.discover(count * _STEPS // 4, count, self._seed), lemmas)
         return self.refuted(lemmas)
+
+    def deepen(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
+        """Take all samples of the instances in which a hunt has found states that they lacked.
+
+        Return the lemmas that they refute. Many protocols need no more than the first samples.
+        """
+        return self._fill([pool for pool in self._pools if pool.rare is not None], lemmas)
+
+    def _fill(self, pools: Sequence[_Pool], lemmas: Sequence[Lemma]) -> list[Lemma]:
+        """Take as many states of some instances as are allowed; return the refuted lemmas."""
+        pools = [pool for pool in pools if pool.limit < self._states]
+        discover = partial(self._discover, self._states)
+        found = self._beside(discover, [pool.first for pool in pools])
+        for pool, known in zip(pools, found, strict=True):
+            pool.common, pool.limit = known, self._states
+        return [lemma for lemma in lemmas if pools and not self.allows(lemma)]
 
     def _learn(self, pool: _Pool, states: States, lemmas: Sequence[Lemma]) -> bool:
         """Keep some of the states that refute lemmas; return whether there are any."""

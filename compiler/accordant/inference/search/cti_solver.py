@@ -38,6 +38,9 @@ _OTHERS = 6
 _SOON = 3_000
 """Conflicts that it may take to show that a claim does not need another."""
 
+_AT_ONCE = 300
+"""Conflicts in which to look for a step that breaks any of several claims."""
+
 
 class Steps:
     """The steps of one instance, and the claims made of its states."""
@@ -56,6 +59,7 @@ class Steps:
         self._add([[TRUE_LITERAL], *self.transition.clauses])
         self._on: dict[Claim, Literal] = {}
         self._broken: dict[Claim, list[Literal]] = {}
+        self._choices: dict[Claim, Literal] = {}
         self._words: dict[tuple[Word, Grounder], dict[Row, Literal]] = {}
         self._parts: dict[tuple[Word, Row], tuple[Literal, Literal]] = {}
         self._cases: dict[Literal, list[tuple[Row, Literal]]] = {}
@@ -253,6 +257,25 @@ class Steps:
     def shows(self, claim: Claim, given: Iterable[Claim], by: Action | None) -> bool:
         """Whether a step of an action is soon found that breaks a claim."""
         return self.needed(claim, given, soon=True, by=by) is None and self.has_step
+
+    def broken_among(self, claims: Sequence[Claim], given: Iterable[Claim]) -> Claim | None:
+        """Return one of some claims that a step is soon found to break, where the `given` hold."""
+        known = dict.fromkeys(map(self._switch, (*claims, *given)))
+        off = [-on for on in self._on.values() if on not in known]
+        chosen = {self._chooses(claim): claim for claim in claims}
+        some = self._circuit.variable()
+        self._solver.add([[-some, *chosen]])
+        found = self._solver.solve([*off, *known, some], self.deadline, _AT_ONCE)
+        true = self._solver.model if found else ()
+        self._solver.add([[-some]])
+        return next((claim for literal, claim in chosen.items() if literal in true), None)
+
+    def _chooses(self, claim: Claim) -> Literal:
+        """Return a variable which implies that the step breaks a claim."""
+        if claim not in self._choices:
+            choice = self._choices[claim] = self._circuit.variable()
+            self._solver.add([[-choice, literal] for literal in self._breaks(claim)])
+        return self._choices[claim]
 
     @property
     def has_step(self) -> bool:

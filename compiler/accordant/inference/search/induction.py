@@ -26,6 +26,7 @@ from accordant.prove.blocking import FrugalChase, TightChase
 from accordant.prove.instantiation import HORIZON, WORK, Chase, Result
 from accordant.prove.obligations import Task
 from accordant.prove.prover import Prover, Theory
+from accordant.prove.quick import Quick
 from accordant.prove.rules import Signature
 from accordant.verdict import Step
 
@@ -52,22 +53,29 @@ class Proofs(Ledger):
         super().__init__(model, deadline)
         work = self._work
         self._signature = Signature(work.model.symbols, work.total, work.members)
+        self._quick = Quick(self._signature)
+        self._tried: set[tuple[str, frozenset[Claim]]] = set()  # in vain, by `_quick`
         self._kinds: list[type[Chase]] = [Chase, FrugalChase]  # the luckier first
         self._failed: tuple[Task, Mapping[Claim, int], Result] | None = None
 
     def needed(
-        self, claim: Claim, given: Sequence[Claim], spare: Sequence[Claim] = ()
+        self,
+        claim: Claim,
+        given: Sequence[Claim],
+        spare: Sequence[Claim] = (),
+        *,
+        soon: bool = False,
     ) -> list[Claim] | None:
         """Return which claims a proof of one leans on; None if none is found. Raises `OutOfTime`.
 
-        It leans on those that are `given` rather than on `spare` ones.
+        It leans on those that are `given` rather than on `spare` ones. `soon`: whether to give up
+        after one turn of each chase.
         """
-        ranks = _ranked(claim, given, spare)
+        ranks, work = _ranked(claim, given, spare), _TURN if soon else WORK // 3
         for task in self._tasks_of(claim):
-            known = self._cores.get(task.digest)
-            if known is not None and all(other in ranks for other in known):
+            if self._is_known(task, ranks):
                 continue
-            if not self._attempt(task, ranks, WORK // 3):
+            if not (self._quickly(task, ranks) or self._attempt(task, ranks, work)):
                 return None
         return [*dict.fromkeys(other for other, _ in self.uses(claim))]
 
@@ -83,9 +91,20 @@ class Proofs(Ledger):
         """
         for task in self._tasks_of(claim):
             known, action = self._cores.get(task.digest), task.obligation.action
-            if action is not None and (known is None or not {*known} <= {claim, *allowed}):
-                if (given := hypotheses(action)) is not None:
-                    self._attempt(task, _ranked(claim, given, ()), WORK)
+            is_open = known is None or not {*known} <= {claim, *allowed}
+            if action is not None and is_open and (given := hypotheses(action)) is not None:
+                self._attempt(task, _ranked(claim, given, ()), WORK)
+
+    def at_once(self, claim: Claim, given: Sequence[Claim]) -> list[Claim] | None:
+        """Do what `needed` does, but with the quick attempt alone."""
+        ranks = _ranked(claim, given, ())
+        if all(self._is_known(t, ranks) or self._quickly(t, ranks) for t in self._tasks_of(claim)):
+            return [*dict.fromkeys(other for other, _ in self.uses(claim))]
+        return None
+
+    def _is_known(self, task: Task, ranks: Mapping[Claim, int]) -> bool:
+        known = self._cores.get(task.digest)
+        return known is not None and all(other in ranks for other in known)
 
     def among(
         self, claims: Sequence[Claim], hints: Mapping[Claim, Collection[Claim]]
@@ -105,6 +124,22 @@ class Proofs(Ledger):
         while lacking := [c for c, needs in found.items() if not {*needs} <= found.keys()]:
             del found[lacking[0]]
         return found
+
+    def _quickly(self, task: Task, ranks: Mapping[Claim, int]) -> bool:
+        """Try a task with the claims that it probably needs, and the axioms of their symbols."""
+        likely = [c for c, n in ranks.items() if n < _SPARE and not isinstance(c, Assertion)]
+        if (question := (task.digest, frozenset(likely))) in self._tried:
+            return False
+        self.deadline.check()
+        given = [self._encode(claim)[1] for claim in likely if task.inductive]
+        symbols = task.symbols.union(*(one.symbols for one in given))
+        known = (*self._work.axioms, *(self._work.properties if task.inductive else ()))
+        core = self._quick.core(task, [*given, *(h for h in known if h.symbols & symbols)])
+        if core is None:
+            self._tried.add(question)
+        else:
+            self._keep(task, likely, core)
+        return core is not None
 
     def _attempt(self, task: Task, ranks: Mapping[Claim, int], work: int) -> bool:
         result = self._chase(task, ranks, HORIZON, work, self._kinds)

@@ -50,6 +50,9 @@ _SHORT, _TROUBLE = 40, 70
 """A lemma is given up when those that it asks for cost so much more than short ones, together.
 One that is inductive at once counts half."""
 
+_UNPROVED = 2
+"""How often the prover may need a lemma that the instance does not, before the rest is kept."""
+
 _ORIGIN = 24
 """How gladly to do without a lemma that says where something comes from: it saves many others."""
 
@@ -89,8 +92,9 @@ class Search:
         self._records: defaultdict[Claim, _Record] = defaultdict(_Record)
         self._stale: set[Claim] = set()  # inductive in a smaller instance
         self._origins: dict[Lemma, None] = {}
+        self._necessary: dict[Lemma, tuple[Claim, frozenset[Claim]]] = {}
         self._sampled: set[Scope] = set()
-        self._enough = _FIRST
+        self._enough, self._unproved = _FIRST, 0
         self._slow = False  # whether the prover is sooner done than the instance
         self._bearable, self._excluded, self._tidy = _TROUBLE, 0, False
 
@@ -169,7 +173,11 @@ class Search:
         """Find out what a claim leans on in the instance; False if a step breaks it."""
         self._stale.discard(claim)
         before = self.argument.needs.pop(claim, None)
-        needed = None if before is None else self.steps.needed(claim, before)
+        needed = None if before is None else self.proofs.at_once(claim, before)
+        if needed is not None:  # which is sooner done than to ask the larger instance
+            self.argument.proved.add(claim)
+        elif before is not None:
+            needed = self.steps.needed(claim, before)
         if needed is None:
             needed = self.steps.needed(claim, self.argument.claims)
         if needed is not None:
@@ -261,17 +269,21 @@ class Search:
         if self._excluded == _LARGE:
             self._sample(sizes.long_runs(self.steps.model, self.steps.transition.scope))
         if self._excluded % _TRIED == 0:
-            self._drop(self._evidence.look_further([*self.argument.lemmas]))
+            lemmas = [*self.argument.lemmas]
+            early = self._excluded == _TRIED
+            self._drop(
+                self._evidence.deepen(lemmas) if early else self._evidence.look_further(lemmas)
+            )
 
     # --- doing without ------------------------------------------------------------------------
 
     def fewer(self, seconds: float = FEWER_SECONDS) -> None:
         """Lean on as few lemmas as will do; the hard and the long ones are the first to go."""
         deadline = self.steps.deadline.within(seconds)
-        argument = self.argument
+        argument, self._unproved = self.argument, 0
         done = argument.proved.issuperset(argument.needed())
         for claim in sorted(argument.needed(), key=self._weight, reverse=True):
-            if isinstance(claim, Lemma) and deadline.remaining > 0:
+            if isinstance(claim, Lemma) and deadline.remaining > 0 and self._unproved < _UNPROVED:
                 cheap = done or argument.proved.isdisjoint(argument.leaning_on(claim))
                 if cheap:
                     self._do_without(claim, argument.needed())
@@ -298,21 +310,38 @@ class Search:
         found: dict[Claim, list[Claim]] = {}
         leaning = self.argument.leaning_on(lemma)
         leaning.sort(key=lambda claim: lemma not in self._records[claim].asked)
-        if steps is not first and any(first.shows(c, others, None) for c in leaning):
+        if self._is_necessary(lemma, leaning, others):
             return False
         for claim in leaning:
-            hint = self._slow and claim in self.argument.proved
+            hint = claim in self.argument.proved  # the prover has the last word
             needed = (first if hint else steps).needed(claim, others, soon=True)
             if needed is None:
                 return False
             found[claim] = needed
         for claim, needs in found.items():
             proved = claim in self.argument.proved
-            needed = self.proofs.needed(claim, needs, others) if proved else needs
+            needed = self.proofs.needed(claim, needs, others, soon=True) if proved else needs
             if needed is None:
+                self._unproved += 1
                 return False
             self.argument.needs[claim] = tuple(needed)
         return True
+
+    def _is_necessary(self, lemma: Lemma, leaning: list[Claim], others: list[Claim]) -> bool:
+        """Whether a step is known, or soon found, that breaks a claim if a lemma is left out.
+
+        That is much quicker than to prove again the claims that could do without the lemma.
+        """
+        claim, given = self._necessary.get(lemma, (None, frozenset[Claim]()))
+        if claim in leaning and given.issuperset(others):
+            return True
+        for steps in dict.fromkeys((self._instances.first, self.steps)):
+            if steps is self._instances.first or not self._slow:
+                claim = steps.broken_among(leaning, others)
+                if claim is not None:
+                    self._necessary[lemma] = claim, frozenset(others)
+                    return True
+        return False
 
     def _drop(self, gone: Collection[Lemma]) -> None:
         self.argument.drop(gone)
