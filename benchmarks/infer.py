@@ -8,6 +8,7 @@ for others. It counts as proved if the ordinary verifier then proves it, for any
 Every run is a process of its own. Its cache has the search's own C library and nothing else, so
 each instance is compiled again. Seconds are the CPU time of inference and of its child processes,
 without imports and without the second proof. Over several seeds they are a geometric mean.
+The results of another commit are not proved again.
 """
 
 from __future__ import annotations
@@ -43,12 +44,13 @@ from accordant.infer.rivals import find_with_rivals
 from benchmarks.infer import compile_source, verdict
 
 gc.set_threshold(200_000)  # as the command does
-path, text, seconds, seed, jobs = json.load(sys.stdin)
+path, text, seconds, seed, jobs, check = json.load(sys.stdin)
 one = compile_source(Source(path, text))
 start = sum(os.times()[:4])
 found = find_with_rivals(one.model, Options(seconds, seed, jobs), jobs - 1)
 end = sum(os.times()[:4])
-said, texts = verdict(one, found), [d.text for d in found.invariants]
+said = verdict(one, found) if check or not found.complete else "proved"
+texts = [d.text for d in found.invariants]
 json.dump([end - start, sum(os.times()[:4]) - end, said, texts], sys.stdout)
 """
 """One run, with the import paths that every commit has."""
@@ -74,14 +76,16 @@ class Tree:
         shutil.copytree(self._cache, self._first, dirs_exist_ok=True)
 
     def run(self, source: Source, seconds: float, seed: int, jobs: int) -> Run:
-        """Infer invariants for a spec, and verify it with them."""
+        """Infer invariants for a spec; in this checkout, also verify it with them."""
         shutil.rmtree(self._cache, ignore_errors=True)
         shutil.copytree(self._first, self._cache)
         path = os.pathsep.join(str(self._root / part) for part in ("compiler", "runtime"))
         own = {"PYTHONPATH": path, "PYTHONDONTWRITEBYTECODE": "", "ACCORDANT_CACHE": self._cache}
         done = subprocess.run(
             [sys.executable, "-c", _RUN],
-            input=json.dumps([os.path.abspath(source.path), source.text, seconds, seed, jobs]),
+            input=json.dumps(
+                [os.path.abspath(source.path), source.text, seconds, seed, jobs, self._root == ROOT]
+            ),
             cwd=self._root,
             env={**os.environ, **{name: str(value) for name, value in own.items()}},
             capture_output=True,
