@@ -122,23 +122,33 @@ def variable(sort: Sort, number: int) -> Var:
 def frames(templates: Templates) -> Iterator[Frame]:
     """Yield the plain frames, smallest first, and then the guarded ones."""
     yield from _plain(templates)
-    model, sources = templates.model, []
+    for source in sources(templates):
+        yield Frame(tuple(v for v in source.arguments if isinstance(v, Var)), source)
+
+
+def sources(templates: Templates, *, every: bool = False) -> Iterator[Apply]:
+    """Yield each case of each history, and of the variables with integers or lists in their rows.
+
+    With `every`, yield instead those of all variables that are relations.
+    """
+    model, atoms = templates.model, []
     for signature in (*model.messages, *model.requests, *model.outputs):
         for history in signature.histories:
             row = places(signature, history)
             for case in islice(cases(signature, row, range(len(row))), _CASES):
-                sources.append(Apply(history.symbol, sum(case, ())))
+                atoms.append(Apply(history.symbol, sum(case, ())))
     shapes = argument_shapes(model)
     for symbol in model.symbols:
         computed = not templates.computed.isdisjoint(symbol.arguments)
-        if symbol.kind == "variable" and computed and symbol.result in (BOOL, INT):
+        wanted = symbol.result == BOOL if every else computed and symbol.result in (BOOL, INT)
+        if symbol.kind == "variable" and wanted:
             columns = templates.atom(symbol).arguments
-            sources += (
+            atoms += (
                 (Apply(symbol, case) for case in cases_of(shapes[symbol], columns))
                 if symbol in shapes
                 else ()
             )
-    for source in sources:
+    for source in atoms:
         counts, arguments = Counter[Sort](), list[Term]()
         for argument in source.arguments:
             sort = argument.sort
@@ -148,10 +158,11 @@ def frames(templates: Templates) -> Iterator[Frame]:
                 argument = variable(sort, counts[sort])
                 counts[sort] += 1
             arguments.append(argument)
-        variables = tuple(argument for argument in arguments if isinstance(argument, Var))
-        frame = Frame(variables, Apply(source.symbol, tuple(arguments)))
-        if source.symbol in templates.supported and templates.is_sayable(frame.guard[0]):
-            yield frame
+        found = Apply(source.symbol, tuple(arguments))
+        finite = templates.computed.isdisjoint(source.symbol.arguments)
+        listed = finite or source.symbol in templates.supported
+        if listed and templates.is_sayable(Frame((), found).guard[0]):
+            yield found
 
 
 def widened(templates: Templates, frame: Frame) -> Iterator[Frame]:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime
+from accordant.inference.clauses.refinement import Refinement, has_tagged_sets, refinement_of
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
@@ -65,6 +66,7 @@ class NumericSearch:
         self._candidates: list[Candidate] = []
         self._broken: set[str] = set()
         self._goals: set[Claim] = set()
+        self._refinement: Refinement | None = None
         self.houdini = Houdini(model, deadline)
 
     def run(self) -> str:
@@ -72,6 +74,7 @@ class NumericSearch:
         try:
             self._run()
         except OutOfTime:
+            self._adopt_better()
             return "time ran out"
         names = [claim.name for claim in self.houdini.open if not isinstance(claim, Lemma)]
         if false := [name for name in names if name in self._broken]:
@@ -99,6 +102,8 @@ class NumericSearch:
     def _run(self) -> None:
         houdini, model = self.houdini, self._model
         self._log(f"looking at states with {self._scope.describe(model)}, and more")
+        if has_tagged_sets(model) and self._refine(self._deadline.remaining / 2):
+            return
         walks = Walks(model, self._scope, self._templates.literals, self._seed)
         count = _WALKS if model.clocks is None else 2 * _WALKS  # leases expire in most of them
         states = walks.states(count, self._deadline.within(self._deadline.remaining / 8))
@@ -118,6 +123,29 @@ class NumericSearch:
             wait = level == PLAIN and (self._templates.collections or about_time)
             if self._suffice() or (not wait and self._add_hints() and self._suffice()):
                 return
+        if len(houdini.false) < len(houdini.wanted):
+            self._refine(self._deadline.remaining)
+            self._adopt_better()
+
+    def _refine(self, seconds: float) -> bool:
+        """Search for clauses, or go on with that; True if they prove all that may be true."""
+        if self._refinement is None:
+            self._refinement = refinement_of(
+                self._templates, self._scope, self._seed, self._deadline, self._log
+            )
+        refinement = self._refinement
+        refinement.false |= self.houdini.false
+        refinement.mined = [candidate.lemma for candidate in self._candidates]
+        return refinement.search(seconds) and self._adopt_better()
+
+    def _adopt_better(self) -> bool:
+        """Continue with the search for clauses if it has proved more; return whether it has."""
+        other = self._refinement
+        if other is None or _proved_wanted(other) <= _proved_wanted(self.houdini):
+            return False
+        self.houdini = other
+        self._broken |= {claim.name for claim in other.false if not isinstance(claim, Lemma)}
+        return True
 
     def _suffice(self) -> bool:
         """Run Houdini; return whether it proves all claims that are not known to be false."""
@@ -165,6 +193,10 @@ class NumericSearch:
             used = (claims[other] for other in argument[known] if other in claims)
             houdini.supports[claims[known]] = [*used, *bounds]
         return len(houdini.hints) > before
+
+
+def _proved_wanted(houdini: Houdini) -> int:
+    return len(houdini.proved().keys() & {*houdini.wanted})
 
 
 def _unordered(formula: Term, positive: bool = True) -> Term:

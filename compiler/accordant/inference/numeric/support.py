@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from accordant.model.forms import lift_conditionals, negation_normal
-from accordant.model.sorts import EnumSort, RoleSort
+from accordant.model.sorts import EnumSort, RoleSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
@@ -38,6 +38,7 @@ def finitely_supported(model: Model) -> frozenset[Symbol]:
     """Return the symbols that differ from `false` or 0 at finitely many rows in every state."""
     few = enumerable(model)
     found = {update.symbol for update in model.initial if update.value in (FALSE, ZERO)}
+    found.update(declaration.member for declaration in model.sorts_of(SetSort))
     ghosts = {
         variable.name
         for role in (*model.roles, model.ghosts)

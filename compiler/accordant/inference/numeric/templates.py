@@ -121,6 +121,15 @@ class Templates:
             *self._made(map(length, wholes), "stored"),
             *self._made(filter(_is_quantity, written), "written"),
         ]
+        stepped = {
+            term.left.symbol
+            for term in written
+            if isinstance(term, Arithmetic) and term.right == ONE and isinstance(term.left, Apply)
+        }
+        self.counters = [
+            t for t in self.quantities if isinstance(t.term, Apply) and t.term.symbol in stepped
+        ]
+        """The stored integers to which the spec adds 1."""
         self.conditions = [
             *self._made((c for symbol in stored for c in self._conditions(symbol)), "stored"),
             *self._made(self._entry_conditions(entries, stored), "stored"),
@@ -159,6 +168,11 @@ class Templates:
         plain = plainly(lemma)
         guarded = is_guarded(plain.formula, self.supported, self.computed)
         return guarded and all(map(self.is_sayable, (*plain.given, *plain.then)))
+
+    def can_use(self, term: Term) -> bool:
+        """Whether a lemma can contain a formula or a value."""
+        guarded = is_guarded(term, self.supported, self.computed)
+        return guarded and self._reads_correct_nodes(term) and self.is_sayable(term)
 
     def _made(self, terms: Iterable[Term], origin: Origin) -> list[Template]:
         found = []

@@ -7,20 +7,27 @@ value, so that comparisons come out both ways. Each walk has its own instance an
 from __future__ import annotations
 
 import random
+from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence, Sized
 from typing import cast
 
+from msgspec import structs
+
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
+from accordant.finite.operations import rank
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import computed_sorts
-from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import initial_structure, machine
+from accordant.finite.rigid import constants
+from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.successors import extend, initial_structure, machine
+from accordant.inference.numeric.query import Query
 from accordant.inference.sampling import sizes
+from accordant.inference.sampling.sets import set_content
 from accordant.inference.shapes import cases_of, has_variant
-from accordant.model.sorts import IntegerSort, ListSort, SetSort
+from accordant.model.sorts import IntegerSort, ListSort, OpaqueSort, SetSort
 from accordant.model.system import Action, Crashed, Forged, Model, Requested, Ticked, TimedOut
-from accordant.model.term import INT, Sort, Term, Var
+from accordant.model.term import INT, TRUE, Quantified, Sort, Term, Var, free_variables, subterms
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import small_sets
 from accordant.modelcheck.scope import Scope, carriers, quorum_sets
@@ -43,15 +50,32 @@ _PLACES = (2, 8, 64, 1 << 62)
 _RARER: Mapping[type, int] = {Crashed: 8, Ticked: 3}
 """How much less often than others some steps are taken."""
 
+_COUNTED = 8
+"""The values of a counter in an enlarged instance."""
+
 _LONGEST = 200
 """A walk ends when a list is longer; a step may double it."""
 
 
 class Walks:
-    """Random executions. `broken` are the claims of the spec that one of them has violated."""
+    """Random executions. `broken` are the claims of the spec that one of them has violated.
 
-    def __init__(self, model: Model, scope: Scope, literals: Sequence[int], seed: int) -> None:
+    With `varied`, there are two values of each opaque type, and counters go further.
+    """
+
+    def __init__(
+        self,
+        model: Model,
+        scope: Scope,
+        literals: Sequence[int],
+        seed: int,
+        *,
+        varied: bool = False,
+    ) -> None:
+        self._sent_sets = {action.name: [*_sent_sets(model, action)] for action in model.actions}
         self.broken: set[str] = set()
+        actions = (structs.replace(a, guard=a.enabling, sets=TRUE) for a in model.actions)
+        model = structs.replace(model, actions=tuple(actions)) if model.sorts_of(SetSort) else model
         self._model, self._machine, self._literals = model, machine(model), literals
         self._chance = random.Random(seed)
         self._inputs = {a.name: _inputs(a, computed_sorts(model)) for a in model.actions}
@@ -60,17 +84,21 @@ class Walks:
         self._lists = [s for s in model.symbols if s.result in lists]
         integers = (s for s in model.symbols if s.result == INT)
         self._amounts = [s for s in integers if s.kind not in ("clock", "start")] + self._lists
-        scopes = (
-            other for one in sizes.samples(model, scope) for other in (one, *self._varied(one))
-        )
+        instances = [
+            _enlarged(model, one) if varied else one for one in sizes.samples(model, scope)
+        ]
+        scopes = (other for one in instances for other in (one, *self._varied(one)))
         self._starts = [some for one in dict.fromkeys(scopes) if (some := self._initial(one))]
 
-    def states(self, walks: int, deadline: Deadline) -> list[Structure]:
+    def states(
+        self, walks: int, deadline: Deadline, lengths: Sequence[int] = _STEPS
+    ) -> list[Structure]:
         """Return states of so many walks, or of fewer if time runs out."""
         found: list[Structure] = []
         for _ in range(walks if self._starts else 0):
-            start = self._with_clocks(self._chance.choice(self._chance.choice(self._starts)))
-            visited = [*self._walk(start)]
+            start = self._chance.choice(self._chance.choice(self._starts))
+            start = self._with_clocks(self._with_constants(start))
+            visited = [*self._walk(start, lengths)]
             kept = sorted(self._chance.sample(range(len(visited)), min(_KEPT, len(visited))))
             for state in (start, *map(visited.__getitem__, kept)):
                 found.append(state)
@@ -79,6 +107,18 @@ class Walks:
             if deadline.remaining <= 0:
                 break
         return found
+
+    def _with_constants(self, start: Structure) -> Structure:
+        """Return an initial state with other integer constants, if the spec allows those drawn."""
+        model, chance = self._model, self._chance
+        integers = [s for s in constants(model) if s.result == INT and INT not in s.arguments]
+        for _ in range(_DRAWS if integers and model.clocks is None else 0):
+            values = {s: {r: chance.randint(-4, 6) for r in start.functions[s]} for s in integers}
+            rigid = Structure(start.carriers, start.relations, {**start.functions, **values})
+            assumed = (axiom.formula for axiom in model.axioms if axiom.origin == "assumption")
+            if chance.random() < 0.8 and all(evaluate(one, rigid, {}) for one in assumed):
+                return initial_structure(model, rigid)
+        return start
 
     def _with_clocks(self, start: Structure) -> Structure:
         """Return an initial state in which the clocks are unrelated: some at zero, some far."""
@@ -113,18 +153,23 @@ class Walks:
 
     def _initial(self, scope: Scope) -> list[Structure]:
         known = dict(carriers(self._model, scope))
+        sorts = {declaration.sort for declaration in self._model.sorts_of(SetSort)}
+        chosen = {v.sort for action in self._model.actions for v in _inputs(action, sorts)}
         for declaration in self._model.sorts_of(SetSort):
-            known[declaration.sort] = small_sets(declaration.element, known)
+            some = declaration.sort in chosen
+            known[declaration.sort] = (
+                small_sets(declaration.element, known) if some else (frozenset(),)
+            )
         return [*starts(self._model, known, dict(scope.parameters))]
 
-    def _walk(self, state: Structure) -> Iterator[Structure]:
+    def _walk(self, state: Structure, lengths: Sequence[int]) -> Iterator[Structure]:
         """Yield the state after each step that changes it. Each walk favours other actions."""
         chance, actions = self._chance, self._model.actions
         weights = [
             (0.1 + chance.random()) ** 2 / _RARER.get(type(action.trigger), 1) for action in actions
         ]
         taken: set[tuple[Value, ...]] = set()
-        left = chance.choice(_STEPS) if actions else 0
+        left = chance.choice(lengths) if actions else 0
         for action in chance.choices(actions, weights, k=4 * left) if left else ():
             arguments = self._arguments(action, state, taken)
             if arguments is None:
@@ -132,13 +177,27 @@ class Walks:
             for name, holds in self._machine.assertions(action).items():
                 if not holds(state, *(arguments[p] for p in action.parameters)):
                     self.broken.add(name)
-            before, state = state, self._machine.apply(action, state, arguments)
+            before = self._with_sets(action, state, arguments)
+            state = self._machine.apply(action, before, arguments)
             if state is not before:
                 yield state
                 left -= 1
                 lists = (one for s in self._lists for one in state.functions[s].values())
                 if not left or any(len(cast(Sized, one)) > _LONGEST for one in lists):
                     return
+
+    def _with_sets(
+        self, action: Action, state: Structure, arguments: Mapping[Var, Value]
+    ) -> Structure:
+        """Return a state whose carriers have the sets that a step sends."""
+        for sort, width, query in self._sent_sets[action.name]:
+            sets: defaultdict[Row, set[Row]] = defaultdict(set)
+            for row in query(state, *(arguments[p] for p in action.parameters)):
+                sets[row[width:]].add(row[:width])
+            for one in sorted(map(frozenset, sets.values()), key=rank):
+                if one not in state.carriers[sort]:
+                    state = extend(self._model, state, sort, one)
+        return state
 
     def _arguments(
         self, action: Action, state: Structure, taken: set[tuple[Value, ...]]
@@ -188,12 +247,34 @@ class Walks:
         return chance.randint(-3, 12) if kind < 0.65 else chance.randint(1, 3)
 
 
+def _enlarged(model: Model, scope: Scope) -> Scope:
+    for name, size in scope.sizes:
+        if isinstance(declaration := model.sort(name), OpaqueSort):
+            scope = scope.resized(name, max(size, 2))
+        elif declaration.sort in model.counters:
+            scope = scope.resized(name, max(size, _COUNTED))
+    return scope
+
+
 def _inputs(action: Action, computed: Collection[Sort]) -> list[Var]:
     """Return the integers, lists and maps that the environment chooses."""
     found = [v for choice in action.choices if choice.kind == "ask" for v in choice.variables]
     if isinstance(action.trigger, Requested | TimedOut | Forged):
         found += (v for field in action.trigger.fields for v in field.variables)
     return [v for v in found if v.sort in computed]
+
+
+def _sent_sets(model: Model, action: Action) -> Iterator[tuple[Sort, int, Query]]:
+    """Yield for each set that a step sends its sort, the width of its elements, and these.
+
+    In a loop there is a set for each value of the loop's variables, which follow the element.
+    """
+    for needed in subterms(action.sets):
+        if isinstance(needed, Quantified) and (content := set_content(needed)) is not None:
+            _, element, holds = content
+            loop = sorted(free_variables(needed) - {*action.parameters}, key=repr)
+            query = Query(model, (*element, *loop), holds, action.parameters)
+            yield needed.variables[0].sort, len(element), query
 
 
 def _cases(model: Model, action: Action) -> Iterator[list[dict[Var, Term]]]:

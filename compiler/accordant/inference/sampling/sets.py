@@ -36,7 +36,7 @@ def making(model: Model, sorts: Collection[Sort]) -> Iterator[Action]:
     for action in model.actions:
         for number, needed in enumerate(_needed(action.sets, sorts)):
             (one,) = needed.variables
-            content = _content(needed)
+            content = set_content(needed)
             if content is None or not free_variables(needed) <= {*action.parameters}:
                 continue
             member, element, holds = content
@@ -62,7 +62,7 @@ def _needed(term: Term, sorts: Collection[Sort]) -> Iterator[Quantified]:
                 yield from _needed(child, sorts)
 
 
-def _content(needed: Quantified) -> tuple[Symbol, tuple[Var, ...], Term] | None:
+def set_content(needed: Quantified) -> tuple[Symbol, tuple[Var, ...], Term] | None:
     """Return the relation of membership, an element, and when that is to be in the set."""
     for part in conjuncts(needed.body):
         match part:
