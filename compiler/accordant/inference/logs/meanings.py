@@ -7,11 +7,11 @@ a vote. Samples decide which it does. A weaker meaning is tried only where a str
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import permutations, product
 
 from accordant.inference.denial.acknowledgements import tallies
 from accordant.inference.logs.formulas import OPEN, Family, Formulas, some
+from accordant.inference.logs.places import Place
 from accordant.inference.logs.shape import content_of
 from accordant.model.forms import replace
 from accordant.model.term import (
@@ -19,8 +19,6 @@ from accordant.model.term import (
     FALSE,
     TRUE,
     Apply,
-    Sort,
-    Symbol,
     Term,
     Var,
     conjunction,
@@ -29,42 +27,6 @@ from accordant.model.term import (
     free_variables,
     negation,
 )
-
-
-@dataclass(frozen=True, slots=True)
-class Place:
-    """Some `values` that belong together where the `premises` hold: a row of a `symbol`.
-
-    `node`: whose variables they are. `guards`: tests of its state, or of the fields of a message.
-    """
-
-    symbol: Symbol | None
-    premises: tuple[Term, ...]
-    values: tuple[Term, ...]
-    guards: tuple[Term, ...]
-    node: Term | None = None
-
-    def of(self, sort: Sort) -> list[Term]:
-        """Return the values of a sort."""
-        return [value for value in self.values if value.sort == sort]
-
-
-def places(f: Formulas) -> Iterator[Place]:
-    """Yield the nodes, the entries of their maps and sets, the messages and the outputs."""
-    own = {f.log.entries, *f.log.contents, *f.histories.bodies}
-    for role in dict.fromkeys(action.node.sort for action in f.model.actions):
-        node = Var("node", role)
-        yield Place(None, (), (node, *f.scalars(node)), f.states(node), node)
-    for symbol in f.symbols:
-        if not symbol.mutable or symbol in own or symbol.kind == "requested":
-            continue
-        row = tuple(Var(f"field{i}", sort) for i, sort in enumerate(symbol.arguments))
-        atom, is_relation = Apply(symbol, row), symbol.result == BOOL
-        premises, values = ((atom,), row) if is_relation else ((), (*row, atom))
-        if not symbol.holder:
-            yield Place(symbol, premises, values, f.tests(row))
-        elif len(row) > 1:
-            yield Place(symbol, premises, values, f.states(row[0]), row[0])
 
 
 class Meanings:
@@ -90,23 +52,22 @@ class Meanings:
     def offer(self) -> None:
         """Offer the lemmas. The epoch of a place is the greatest among its values."""
         f, place = self._f, self._place
+        indexes = [i for i in place.of(f.indexes) if place.node is None or i != f.end(place.node)]
         for epoch in self._epochs[:1]:
-            is_own = place.node is not None and epoch not in place.values
-            started = not is_own and self._offer(f.reached(epoch))
+            started = epoch in place.values and place.symbol and self._offer(f.reached(epoch))
             leaders = [n for n in self._nodes if not place.node and self._offer(f.led(n, epoch))]
-            by_leader = place.values[0] in leaders
-            for premises, index in self._positions(by_leader):
-                self._names(premises, epoch, index, by_leader)
-            for index in place.of(f.indexes):
+            by_leader = bool(leaders) and place.values[0] == leaders[0]
+            for more, index in self._positions(indexes, by_leader):
+                self._names(more, epoch, index, by_leader)
+            for index in indexes:
                 self._prefix(epoch, index, leaders)
-            if not started or place.node is not None:
-                self._vote(epoch)
-        for index in place.of(f.indexes):
-            if place.node is None and (
-                place.symbol and place.symbol.kind != "sent" or not self._epochs
-            ):
+            if place.symbol in tallies(f.model) if place.node else not started:
+                self._vote(epoch, indexes)
+        is_sent = place.symbol is not None and place.symbol.kind == "sent"
+        for index in indexes:
+            if place.node is None and not (is_sent and self._epochs):
                 self._decided(index)
-            elif place.node is not None and place.node.sort == self._log.node.sort:
+            elif place.node is not None and place.node in self._nodes:
                 self._stored(place.node, index)
 
     def _is_below(self, low: Term, high: Term) -> bool:
@@ -123,23 +84,21 @@ class Meanings:
                 self._keep(Family((conclusion,), place.premises[0], tuple(guards)))
         return found
 
-    def _positions(self, by_leader: bool) -> Iterator[tuple[tuple[Term, ...], Term]]:
+    def _positions(
+        self, indexes: Sequence[Term], by_leader: bool
+    ) -> Iterator[tuple[tuple[Term, ...], Term]]:
         """Yield the indexes and their neighbours, each with the premises that define it."""
         f, place = self._f, self._place
         successor, beside = f.model.counters.get(f.indexes), Var("beside", f.indexes)
-        indexes = place.of(f.indexes)
-        for index in indexes:
-            if place.node is None or index != f.end(place.node):
-                yield (), index
-        is_sent = place.symbol is not None and place.symbol.kind == "sent"
-        if successor is None or not is_sent or not (by_leader or self._log.exclusive):
+        yield from (((), index) for index in indexes)
+        if successor is None or place.node or not (by_leader or self._log.exclusive):
             return
         pairs = permutations(indexes, 2)
         if any(self._keep(Family(place.premises, Apply(successor, pair))) for pair in pairs):
             return
-        for index in indexes:
-            ways = [(index, beside), (beside, index)] if len(self._stamps) > 1 else []
-            yield from (((Apply(successor, pair),), beside) for pair in ways)
+        for index in indexes if len(self._stamps) > 1 else ():
+            for pair in ((index, beside), (beside, index)):
+                yield (Apply(successor, pair),), beside
 
     def _rows(self, open_: Sequence[Term], given: dict[int, Term]) -> Iterator[tuple[Term, ...]]:
         """Yield a row with some columns `given` and values of the place in all others, or none."""
@@ -168,19 +127,18 @@ class Meanings:
             self._offer(f.reached(epoch, index), guards=real)
         for stamp in stamps:
             self._created(more, stamp, index)
-        if self._place.node is not None and self._place.node in self._nodes:
+        if (node := self._place.node) is not None and node in self._nodes:
             for stamp in self._place.of(f.epochs) if self._place.symbol else others:
-                self._offer(f.has_own(self._place.node, stamp, index), guards=real)
-        elif self._place.node is None and not (stamps and by_leader):
-            for stamp in others:
-                had(stamp, stamp)
-                entry = self._log.entry("e", stamp)
-                if by_leader and not more:
-                    self._offer(FALSE, f.had(epoch, index, entry))
-                for node in self._nodes[:1] * (not by_leader):
-                    current, waits = equal(epoch, f.epoch(node)), negation(f.reached(epoch))
-                    guards = (*real, *f.states(node), waits)
-                    self._offer(f.has_own(node, stamp, index), *more, current, guards=guards)
+                self._offer(f.has_own(node, stamp, index), guards=real)
+            return
+        for stamp in () if stamps and by_leader else others:
+            had(stamp, stamp)
+            if by_leader and not more:
+                self._offer(FALSE, f.had(epoch, index, self._log.entry("e", stamp)))
+            for node in () if by_leader else self._nodes[:1]:
+                current, waits = equal(epoch, f.epoch(node)), negation(f.reached(epoch))
+                guards = (*real, *f.states(node), waits)
+                self._offer(f.has_own(node, stamp, index), *more, current, guards=guards)
 
     def _contents(self, stamp: Term, index: Term) -> Iterator[list[Term]]:
         """Yield for each further map of the log what the place may say of its entry."""
@@ -191,7 +149,7 @@ class Meanings:
             found = [some(Apply(created, (stamp, index, *row)), row) for row in rows]
             if not found and symbol.unique and place.symbol is not None:
                 cases = (s for s in self._f.symbols if s.declared == place.symbol.declared)
-                if any(columns[0].sort in case.arguments for case in cases):
+                if place.node is None and any(columns[0].sort in c.arguments for c in cases):
                     found = [negation(exists(columns, Apply(created, (stamp, index, *columns))))]
             yield found
 
@@ -203,8 +161,6 @@ class Meanings:
     def _prefix(self, epoch: Term, index: Term, leaders: Sequence[Term]) -> None:
         """The place says that a prefix of the leader's log is at some node, or is committed."""
         f, log, place, k = self._f, self._log, self._place, Var("k", self._f.indexes)
-        if place.node is not None and index == f.end(place.node):
-            return
         guards = (*place.guards, f.positive(index))
         inside, entry, real = log.within(k, index), log.entry("e"), (f.positive(k),)
         if not self._holds(Family(place.premises, f.reached(epoch, index), guards)):
@@ -231,7 +187,10 @@ class Meanings:
     def _stored(self, node: Term, index: Term) -> None:
         """The place is an index in the node's log, up to which that may be committed."""
         f, k = self._f, Var("k", self._f.indexes)
-        if index != f.end(node) and self._offer(f.at_most(index, f.end(node))):
+        successor, before = f.model.counters.get(f.indexes), Var("before", f.indexes)
+        if successor is not None and not self._holds(Family(self._place.premises, f.at_most(index, f.end(node)))):
+            self._offer(f.at_most(before, f.end(node)), Apply(successor, (before, index)))
+        if self._offer(f.at_most(index, f.end(node))) and self._place.symbol not in tallies(f.model):
             has, entry = f.stored(node, k, "e")
             committed = f.committed(f.epoch(node), k, entry)
             self._offer(committed, self._log.within(k, index), has, guards=(f.positive(k),))
@@ -251,21 +210,29 @@ class Meanings:
                 if any(self._offer(some(conjunction(way), entry), guards=real) for way in ways):
                     return
 
-    def _vote(self, epoch: Term) -> None:
-        """The place says that a candidate has what a voter held and can still be committed."""
-        f, place = self._f, self._place
-        if place.of(f.indexes) or (place.node is not None and place.symbol not in tallies(f.model)):
-            return
+    def _vote(self, epoch: Term, indexes: Sequence[Term]) -> None:
+        """The place says that a log has what a voter held and can still be committed.
+
+        It is the log of a candidate, or the one that ends at a position in the place. Without a
+        voter, the place appoints a leader whose log has all such entries.
+        """
+        f, place, log = self._f, self._place, self._log
         t, k = Var("t", f.epochs), Var("k", f.indexes)
-        if len(self._nodes) != 2:
-            return
-        voter, candidate = self._nodes if place.node is None else self._nodes[::-1]
-        now = f.epoch(candidate)
-        premises = equal(epoch, now), f.held(voter, t, k), f.less(t, now), f.possible(t, k)
-        self._offer(f.has_own(candidate, t, k), *premises, guards=f.states(candidate))
+        earlier, own = (f.less(t, epoch), f.possible(t, k)), log.entry(OPEN, t)
+        voters = [node for node in self._nodes if node != place.node]
         if place.node is None:
-            flags = [v for v in place.values if v.sort == BOOL]
-            others = {v: Var(f"other {n}", v.sort) for n, v in enumerate(place.values)}
-            same = {v: others[v] for v in place.values if v not in (voter, epoch, *flags)}
-            again = (replace(premise, same) for premise in place.premises)
-            self._offer(equal(candidate, others[candidate]), *again)
+            voters = [node for node in voters if node == place.values[0]]
+        held = [f.held(voter, t, k) for voter in voters[:1]]
+        for stamp, index in product((s for s in self._stamps if s != epoch), indexes * bool(held)):
+            covers = conjunction((log.within(k, index), some(f.had(stamp, k, own), own)))
+            self._offer(covers, *held, *earlier, guards=(f.positive(t),))
+        for candidate in (node for node in self._nodes if node not in voters and not indexes):
+            premises = equal(epoch, f.epoch(candidate)), *held, *earlier
+            guards = (*f.states(candidate), negation(f.reached(epoch)))
+            self._offer(f.has_own(candidate, t, k), *premises, guards=guards)
+            if place.node is None:
+                fixed = {*voters, epoch, *place.of(BOOL)}
+                others = {v: Var(f"other {n}", v.sort) for n, v in enumerate(place.values)}
+                again = {value: other for value, other in others.items() if value not in fixed}
+                second = (replace(premise, again) for premise in place.premises)
+                self._offer(equal(candidate, again[candidate]), *second)

@@ -22,7 +22,8 @@ from accordant.inference.lemma import Lemma
 from accordant.inference.logs.basics import basics, recorded
 from accordant.inference.logs.formulas import Family, Formulas
 from accordant.inference.logs.histories import Histories
-from accordant.inference.logs.meanings import Meanings, Place, places
+from accordant.inference.logs.meanings import Meanings
+from accordant.inference.logs.places import Place, places
 from accordant.inference.logs.shape import Log
 from accordant.inference.logs.slices import slices
 from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
