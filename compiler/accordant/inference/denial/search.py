@@ -32,9 +32,10 @@ from accordant.inference.search.cti_solver import Steps
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.loop import Search, Stuck
 from accordant.inference.search.sparse import SparseTransition
-from accordant.model.system import Action, Model
+from accordant.model.system import Action, Model, Property
 from accordant.model.term import symbols_of
 from accordant.modelcheck.scope import Scope
+from accordant.prove.instantiation import WORK
 
 LEVELS = 3
 """Sizes of the language that are tried, each with one literal more."""
@@ -73,17 +74,14 @@ def compares_logs(model: Model) -> bool:
 
 
 def _fewest(
-    steps: Steps,
-    claim: Claim,
+    ask: Callable[[Sequence[Claim]], Sequence[Claim] | None],
     needs: Sequence[Claim],
-    free: Sequence[Claim],
-    action: Action | None = None,
+    free: Sequence[Claim] = (),
 ) -> Sequence[Claim]:
-    """Return a subset of what a claim `needs` in an instance, with fewest that are not `free`."""
+    """Return a subset of some `needs` that still has a core, with fewest that are not `free`."""
     for other in sorted((c for c in needs if c not in free), key=weight, reverse=True):
         if other in needs:
-            rest = [*free, *(c for c in needs if c != other)]
-            fewer = steps.needed(claim, rest, soon=True, by=action)
+            fewer = ask([*free, *(c for c in needs if c != other)])
             needs = needs if fewer is None else fewer
     return needs
 
@@ -105,7 +103,7 @@ class DenialSearch(Search):
         self._level, self._schema = 0, schema
         self._guesses = self._language = self._tiers()
         self._is_real = False  # whether the prover's last counterexample satisfies all hypotheses
-        self._hard: defaultdict[Claim, dict[Action, None]] = defaultdict(dict)
+        self._hard: defaultdict[Claim, dict[Action, Steps]] = defaultdict(dict)
         self._kept: list[Claim] = []  # what was needed when the argument was last made smaller
         self._showing = steps  # the instance that has just shown a step
 
@@ -142,80 +140,111 @@ class DenialSearch(Search):
 
     @cached_property
     def _large(self) -> Steps:
-        return self._instance(sizes.large(self.steps.transition.model, self.steps.transition.scope))
+        transition = self.steps.transition
+        return self._instance(sizes.large(transition.model, transition.scope))
 
     def _instance(self, scope: Scope) -> Steps:
         return Steps(self.steps.model, scope, self.steps.deadline, SparseTransition)
 
+    def _pools(self) -> list[list[Claim]]:
+        """Return ever more claims for a proof to choose from: the fewer in use, the better."""
+        argument = self.argument
+        kept = (other for other in self._kept if other in argument.lemmas)
+        known = [*dict.fromkeys((*argument.needed(), *kept))]
+        basic = [*dict.fromkeys((*known, *filter(self._is_basic, argument.lemmas)))]
+        return [known, *[basic] * (len(basic) > len(known)), argument.claims]
+
     def _settle(self, claim: Claim) -> bool:
         """Look for a step that breaks a claim: thoroughly in the first instance, briefly in others.
 
-        To show that a greater instance has no such step takes longer than the proof for all sizes.
+        To show that a greater instance has no such step takes longer than the proof for all sizes,
+        so it is asked only about the actions for which the prover has failed.
         """
-        argument, first = self.argument, self._instances.first
-        self._stale.discard(claim)
-        kept = (other for other in self._kept if other in argument.lemmas)
-        self._showing, known = first, [*dict.fromkeys((*argument.needed(), *kept))]
+        argument, first, pools = self.argument, self._instances.first, self._pools()
+        self._showing = first
         needs: Sequence[Claim] | None = argument.needs.pop(claim, None)
-        basic = [*known, *(x for x in argument.lemmas if self._is_basic(x))]
-        pools = [known, *([basic] if self._schema else []), argument.claims]
+        if needs is None and self._is_implied(claim, pools):
+            return True
         for some in pools if needs is None else ():
             if (needs := first.needed(claim, some)) is not None:
-                needs = _fewest(first, claim, needs, known)
+                needs = _fewest(partial(first.needed, claim, soon=True), needs, pools[0])
                 break
         if needs is None:
             return False
-        questions: list[tuple[Steps, Action | None]] = []
-        questions += [] if self.steps is first else [(self.steps, None)]
-        questions += [(self._large, action) for action in self._hard.get(claim, ())]
-        for steps, action in questions:
-            for given in (needs, *pools):  # the fewer lemmas in use, the better
-                used = steps.needed(claim, given, soon=True, by=action)
+        for action, steps in self._hard[claim].items():
+            ask = partial(steps.needed, claim, soon=True, by=action)
+            for given in (needs, *pools):
+                used = ask(given)
                 if not steps.has_step:
                     break
             else:
                 self._showing = steps
                 return False
-            if used is not None:
-                used = _fewest(steps, claim, used, [*known, *needs], action)
-                needs = used if action is None else [*dict.fromkeys((*needs, *used))]
+            used = () if used is None else _fewest(ask, used, [*pools[0], *needs])
+            needs = [*dict.fromkeys((*needs, *used))]
         argument.needs[claim] = tuple(needs)
+        return True
+
+    def _is_implied(self, claim: Claim, pools: Sequence[Sequence[Claim]]) -> bool:
+        """Prove a safety property from lemmas in one state, which is far easier than by steps."""
+        if self._schema is None or not isinstance(claim, Property) or claim.kind != "safety":
+            return False
+        lemmas = [[other for other in pool if isinstance(other, Lemma)] for pool in pools]
+        ask = partial(self._longer.implying, claim)
+        core = next((found for some in lemmas if (found := ask(some)) is not None), None)
+        needs = None if core is None else self.proofs.follows(claim, _fewest(ask, core))
+        if needs is None:
+            self.proofs.forget(claim)
+            return False
+        self.argument.needs[claim] = tuple(needs)
+        self.argument.proved.add(claim)
         return True
 
     def _breaking(self, claim: Claim) -> Break:
         return self._showing.breaking(claim, others=False)
 
-    def _tidy_up(self) -> None:
-        """Go on with longer orders first: among three values much is inductive by accident."""
-        argument, first = self.argument, self._instances.first
+    @cached_property
+    def _longer(self) -> Steps:
+        first = self._instances.first
         scope = sizes.longer(first.transition.model, first.transition.scope)
-        self._tidy, self._slow = True, False
-        self._kept = argument.needed()
-        if self.steps is first and scope != first.transition.scope:
-            self._log(f"continuing with {scope.describe(first.model)}")
-            self._sample(sizes.deep(first.model, first.transition.scope))
-            needed = argument.needed()
-            self._drop([x for x in argument.lemmas if x not in needed and x not in argument.needs])
-            self.steps = self._instance(scope)
+        return first if scope == first.transition.scope else self._instance(scope)
+
+    def _tidy_up(self) -> None:
+        """Go on with longer orders: among three values much is inductive by accident."""
+        argument, first = self.argument, self._instances.first
+        self._tidy, self._kept = True, argument.needed()
+        if self.steps is not self._longer:
+            self.steps = self._longer
+            self._log(f"continuing with {self.steps.transition.scope.describe(first.model)}")
+            if self._schema is None:
+                self._sample(sizes.deep(first.model, first.transition.scope))
             self._instances.grow_to(self.steps)
-            self._stale, self._tidy = {*argument.needs}, False
 
     def _look_further(self) -> None:
         """Take no further samples: hunts and counterexamples to induction refute false lemmas."""
 
     # --- the prover ---------------------------------------------------------------------------
 
+    def _proves_step(self, claim: Claim, action: Action, steps: Steps, work: int) -> bool:
+        """Try one action with a minimal core of an instance: more hypotheses distract the prover."""
+        ask = partial(steps.needed, claim, soon=True, by=action)
+        core = ask(self._attempts.given(claim))
+        return core is not None and self.proofs.prove_step(claim, action, _fewest(ask, core), work)
+
     def _gets_on(self, claim: Claim) -> bool:
         """Prove a claim, or one more of its obligations; False if a step seems to break it."""
         argument, attempts, proofs = self.argument, self._attempts, self.proofs
         self._log(f"{len(argument.lemmas)} invariants found, {len(argument.proved)} proved")
-        needs = attempts.given(claim)
-
-        def hypotheses(action: Action) -> Sequence[Claim] | None:
-            core = self.steps.needed(claim, needs, soon=True, by=action)
-            return None if core is None else _fewest(self.steps, claim, core, (), action)
-
-        proofs.prove_each(claim, [*needs, *argument.plain], hypotheses)
+        hard = self._hard[claim]
+        while action := proofs.open_action(claim, attempts.given(claim), argument.plain):
+            if self._proves_step(claim, action, self._instances.first, WORK // 6):
+                continue
+            if action not in hard:
+                hard[action] = self.steps
+                if not self._settle(claim):
+                    return True
+            if not self._proves_step(claim, action, hard[action], WORK):
+                break
         if attempts.prove(claim):
             return True
         self._is_real = True
@@ -241,8 +270,8 @@ class DenialSearch(Search):
                 return True
         if self._completes(claim, shorter or given):
             return True
-        if action not in self._hard[claim]:
-            self._hard[claim][action] = None
+        if hard.get(action) is not self._large:
+            hard[action] = self._large
             if not self._settle(claim):
                 return True
         # A finite instance may do without a lemma that a proof needs.

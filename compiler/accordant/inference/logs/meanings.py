@@ -188,9 +188,13 @@ class Meanings:
         """The place is an index in the node's log, up to which that may be committed."""
         f, k = self._f, Var("k", self._f.indexes)
         successor, before = f.model.counters.get(f.indexes), Var("before", f.indexes)
-        if successor is not None and not self._holds(Family(self._place.premises, f.at_most(index, f.end(node)))):
+        if successor is not None and not self._holds(
+            Family(self._place.premises, f.at_most(index, f.end(node)))
+        ):
             self._offer(f.at_most(before, f.end(node)), Apply(successor, (before, index)))
-        if self._offer(f.at_most(index, f.end(node))) and self._place.symbol not in tallies(f.model):
+        if self._offer(f.at_most(index, f.end(node))) and self._place.symbol not in tallies(
+            f.model
+        ):
             has, entry = f.stored(node, k, "e")
             committed = f.committed(f.epoch(node), k, entry)
             self._offer(committed, self._log.within(k, index), has, guards=(f.positive(k),))

@@ -97,7 +97,7 @@ def _comments(names: Mapping[Lemma | str, str], uses: Uses) -> dict[str, str]:
         names[lemma]: f"# Needed to show that {action} preserves {names.get(claim, claim)}.\n"
         for lemma in longest[: len({*names.values()}) // _CARRYING]
         for claim, action in [uses[lemma]]
-        if names.get(claim) != names[lemma]
+        if action and names.get(claim) != names[lemma]
     }
 
 

@@ -254,6 +254,19 @@ class Steps:
         core = set(self._solver.core())
         return [other for on, other in known.items() if on in core and other != claim]
 
+    def implying(self, claim: Property, given: Iterable[Claim]) -> list[Claim] | None:
+        """Return which of the `given` claims imply a property in one state; None if not soon."""
+        known = {self._switch(c): c for c in given if not isinstance(c, Assertion)}
+        lemma = self._as_lemma(claim)
+        numbers = list(counted(lemma.sorts))
+        parts = ((p, self._part(p.word, tuple(numbers[i] for i in p.row))[0]) for p in lemma.parts)
+        false = [literal if part.truth else -literal for part, literal in parts]
+        off = [-on for on in self._on.values() if on not in known]
+        if self._solver.solve([*off, *false, *known], self.deadline, _SOON):
+            return None
+        core = set(self._solver.core())
+        return [other for on, other in known.items() if on in core]
+
     def shows(self, claim: Claim, given: Iterable[Claim], by: Action | None) -> bool:
         """Whether a step of an action is soon found that breaks a claim."""
         return self.needed(claim, given, soon=True, by=by) is None and self.has_step

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import dataclasses
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice, product
 from math import prod
@@ -20,7 +20,7 @@ from accordant.finite.structure import Structure, Value
 from accordant.inference.lemma import Lemma
 from accordant.inference.search.cti import Break, Claim, Core
 from accordant.inference.search.ledger import Ledger
-from accordant.model.system import Action, Assertion, Model
+from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Apply, Or, Quantified, Term, Var, children, symbols_of
 from accordant.prove.blocking import FrugalChase, TightChase
 from accordant.prove.instantiation import HORIZON, WORK, Chase, Result
@@ -55,6 +55,7 @@ class Proofs(Ledger):
         self._signature = Signature(work.model.symbols, work.total, work.members)
         self._quick = Quick(self._signature)
         self._tried: set[tuple[str, frozenset[Claim]]] = set()  # in vain, by `_quick`
+        self._derived: set[Claim] = set()
         self._kinds: list[type[Chase]] = [Chase, FrugalChase]  # the luckier first
         self._failed: tuple[Task, Mapping[Claim, int], Result] | None = None
 
@@ -72,6 +73,8 @@ class Proofs(Ledger):
         after one turn of each chase.
         """
         ranks, work = _ranked(claim, given, spare), _TURN if soon else WORK // 3
+        if claim in self._derived:  # not from itself, nor from what may follow from it
+            ranks = {other: rank for other, rank in ranks.items() if isinstance(other, Lemma)}
         for task in self._tasks_of(claim):
             if self._is_known(task, ranks):
                 continue
@@ -79,21 +82,42 @@ class Proofs(Ledger):
                 return None
         return [*dict.fromkeys(other for other, _ in self.uses(claim))]
 
-    def prove_each(
-        self,
-        claim: Claim,
-        allowed: Collection[Claim],
-        hypotheses: Callable[[Action], Sequence[Claim] | None],
-    ) -> None:
-        """Try each open obligation of a claim with the `hypotheses` for its action alone.
+    def open_action(
+        self, claim: Claim, likely: Sequence[Claim], allowed: Collection[Claim]
+    ) -> Action | None:
+        """Return the first action that a claim has no proof for, not even a quick one.
 
-        `needed` keeps the proofs. One that leans on a claim which is not `allowed` is open.
+        A proof that leans on a claim which is neither `likely` nor `allowed` does not count.
         """
+        known, ranks = _ranked(claim, likely, allowed), _ranked(claim, likely, ())
         for task in self._tasks_of(claim):
-            known, action = self._cores.get(task.digest), task.obligation.action
-            is_open = known is None or not {*known} <= {claim, *allowed}
-            if action is not None and is_open and (given := hypotheses(action)) is not None:
-                self._attempt(task, _ranked(claim, given, ()), WORK)
+            if task.obligation.action is not None and not self._is_known(task, known):
+                if not self._quickly(task, ranks):
+                    return task.obligation.action
+        return None
+
+    def prove_step(self, claim: Claim, action: Action, given: Sequence[Claim], work: int) -> bool:
+        """Try the obligations of one action from some claims; return whether that does it."""
+        ranks = _ranked(claim, given, ())
+        return all(
+            self._is_known(task, ranks)
+            or self._quickly(task, ranks)
+            or self._attempt(task, ranks, work)
+            for task in self._tasks_of(claim)
+            if task.obligation.action == action
+        )
+
+    def follows(self, claim: Property, given: Sequence[Claim]) -> list[Claim] | None:
+        """Return from which of some lemmas a property follows in one state; None if not soon.
+
+        It then has no other obligations, until `forget` is called.
+        """
+        self._tasks[claim] = [task := self._consequence(claim)]
+        self._derived.add(claim)
+        ranks = {other: 1 for other in given if isinstance(other, Lemma)}
+        if self._is_known(task, {**ranks}) or self._attempt(task, {**ranks}, WORK):
+            return self._cores[task.digest]
+        return None
 
     def at_once(self, claim: Claim, given: Sequence[Claim]) -> list[Claim] | None:
         """Do what `needed` does, but with the quick attempt alone."""
@@ -105,6 +129,12 @@ class Proofs(Ledger):
     def _is_known(self, task: Task, ranks: Mapping[Claim, int]) -> bool:
         known = self._cores.get(task.digest)
         return known is not None and all(other in ranks for other in known)
+
+    def forget(self, claim: Claim) -> None:
+        """Give a claim its usual obligations again."""
+        if claim in self._derived:
+            self._derived.remove(claim)
+            del self._tasks[claim]
 
     def among(
         self, claims: Sequence[Claim], hints: Mapping[Claim, Collection[Claim]]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Collection, Iterable, Iterator
 
 from msgspec.structs import replace
@@ -36,10 +37,15 @@ class Ledger:
         self._axioms: dict[str, set[str]] = {}
 
     def uses(self, claim: Claim) -> Iterator[tuple[Claim, str]]:
-        """Yield what the proof of a claim leans on, each with an action for which it does."""
+        """Yield what the proof of a claim leans on, each with an action for which it does.
+
+        The name of the action is empty where the claim follows from the other in one state.
+        """
         for task in self._tasks[claim]:
-            if (action := task.obligation.action) is not None:
-                yield from ((c, action.name) for c in self._cores[task.digest] if c != claim)
+            name = "" if task.obligation.action is None else task.obligation.action.name
+            yield from (
+                (c, name) for c in self._cores[task.digest] if c != claim and task.inductive
+            )
 
     def axioms(self, claims: Iterable[Claim]) -> set[str]:
         """Return the names of the axioms that the proofs of some claims lean on."""
@@ -67,6 +73,11 @@ class Ledger:
             formula = model.properties[0].formula
             self._encoded[claim] = formula, hypothesis("", formula, self._work.members)
         return self._encoded[claim]
+
+    def _consequence(self, claim: Property) -> Task:
+        step = Transition(None, (), self._work.members)
+        task = step.task(Obligation("assertion", "", None), step.before(self._encode(claim)[0]))
+        return dataclasses.replace(task, inductive=True)
 
     def _obligations(self, claim: Claim) -> Iterator[Task]:
         if isinstance(claim, Assertion):
