@@ -91,7 +91,7 @@ def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     more = compile_source(Source(one.source.path, text), one.protocol.imports)
     names = {*_claim_names(invariants)}
     asked = names | {p.name for p in one.model.properties}  # the marks' only if `one` has it
-    supports = {declaration.name: declaration.supports for declaration in invariants}
+    supports = dict(zip(_claim_names(invariants), (d.supports for d in invariants), strict=True))
     properties = tuple(
         structs.replace(p, span=None, supports=supports.get(p.name, ())) if p.name in names else p
         for p in more.model.with_marks.properties

@@ -45,6 +45,7 @@ from accordant.inference.search.sparse import SparseTransition, narrowed
 from accordant.inference.search.transition import Transition
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Model, Property
+from accordant.model.term import symbols_of
 from accordant.modelcheck.scope import Scope
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.facts import prove_facts
@@ -155,11 +156,14 @@ class _Problem:
             found.declaration for found in self.facts if found.fact.name in proofs.axioms(needs)
         ]
         lemmas = [claim for claim in needs if isinstance(claim, Lemma)]
-        histories, lemmas = self.schema.declarations(lemmas) if self.schema else ([], lemmas)
-        uses = {lemma: use for lemma, use in uses.items() if lemma in lemmas}
-        taken = self.taken | {history.name for history in histories}
-        model = self.schema.histories.model if self.schema else self.model
-        return (*facts, *histories, *declarations(model, lemmas, taken, uses, supports))
+        if self.schema is None:
+            return (*facts, *declarations(self.model, lemmas, self.taken, uses, supports))
+        histories = self.schema.histories
+        used = histories.declarations({s for lemma in lemmas for s in symbols_of(lemma.formula)})
+        own = declarations(
+            histories.model, lemmas, self.taken, uses, supports, [*used], self.schema.implied
+        )
+        return (*facts, *own)
 
 
 class _Finding(_Problem):

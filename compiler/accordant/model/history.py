@@ -65,6 +65,11 @@ def invariant_name(name: str) -> str:
     return f"history {name}"
 
 
+def has_histories(model: Model) -> bool:
+    """Whether a model declares a history."""
+    return any(one.name.startswith(invariant_name("")) for one in model.properties)
+
+
 def with_history(
     model: Model,
     name: str,

@@ -5,16 +5,18 @@ step, where every sum occurs twice. If P follows from Q, and a step leads from a
 then it leads to P. So P's obligations count as proved, and P depends on Q.
 
 That would be circular if Q were in turn derived from P. So a property is never used as a premise
-once it has been derived, or while it is being derived.
+once it has been derived, or while it is being derived. Hence in a chain of derivations each premise
+is derived later than its conclusion, if at all.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Set
+from collections.abc import Callable, Sequence, Set
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from accordant.prove.obligations import Obligations, consequence
+from accordant.model.history import has_histories
+from accordant.prove.obligations import Obligations, Task, consequence
 from accordant.prove.solve import Answer
 from accordant.verdict import Proved
 
@@ -31,6 +33,24 @@ class Corollaries:
         self._work, self._solve = work, solve
         self._derived: set[str] = set()
         self._tried: set[tuple[str, frozenset[str], Effort]] = set()
+
+    def beforehand(self, tasks: Sequence[Task]) -> dict[Task, Answer]:
+        """Return answers for the tasks of each safety property that the invariants imply.
+
+        With histories that is the usual case, and its proof across a step is often out of reach.
+        """
+        model, found = self._work.model, {}
+        invariants = {p.name for p in model.properties if p.kind == "invariant"}
+        premises = tuple(p for p in self._work.properties if p.name in invariants - self._derived)
+        names = dict.fromkeys(task.obligation.name for task in tasks if has_histories(model))
+        for name in (p.name for p in model.properties if p.kind == "safety" and p.name in names):
+            work = replace(consequence(self._work, name), properties=premises)
+            (proof,) = self._solve(work, "glance")
+            if isinstance(proof.outcome, Proved):
+                self._derived.add(name)
+                own = (task for task in tasks if task.obligation.name == name)
+                found |= {task: replace(proof, task=task) for task in own}
+        return found
 
     def derive(self, answers: list[Answer], refuted: Set[str], effort: Effort) -> None:
         """Replace, in place, the open answers of each property that follows from the others."""

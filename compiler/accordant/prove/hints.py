@@ -59,7 +59,9 @@ class HintedProver(Prover):
 def _unneeded(theory: Theory, task: Task) -> frozenset[str]:
     """Return the names of the properties that have hints, but none at this task."""
     obligation = task.obligation
-    if obligation.action is None or not task.inductive:
+    if not task.inductive:
         return frozenset()
-    use = obligation.name, obligation.action.name
+    use = obligation.name, obligation.action.name if obligation.action else ""
+    if not use[1] and all(use not in uses for _, uses in theory.hints):
+        return frozenset()
     return frozenset(name for name, uses in theory.hints if use not in uses) - {obligation.name}

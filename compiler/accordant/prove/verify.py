@@ -325,7 +325,10 @@ class _Verification:
                 return answers, results
             for task in tasks:
                 self._note(task, Unknown("out of time"), 0.0)
-            found = self._solve(replace(self.work, tasks=tasks), noted=True)
+            derived = self.corollaries.beforehand(tasks)
+            rest = replace(self.work, tasks=tuple(task for task in tasks if task not in derived))
+            solved = derived | {answer.task: answer for answer in self._solve(rest, noted=True)}
+            found = [solved[task] for task in tasks]
             results += self._results(found)
             answers += found
             self._show_without_lemmas(answers, results)

@@ -7,7 +7,7 @@ gives the lemmas with the fewest guards. Like all candidates, they count only on
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
-from functools import cache, partial
+from functools import cache, cached_property, partial
 from itertools import combinations
 
 from accordant.deadline import Deadline
@@ -16,7 +16,6 @@ from accordant.finite.indexes import Indexes
 from accordant.finite.normal import Normalizer
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import FORMALS
-from accordant.inference.declaration import Declaration
 from accordant.inference.denial.clauses import clause, positive
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.basics import basics, recorded
@@ -29,7 +28,7 @@ from accordant.inference.logs.slices import slices
 from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.cti import Break
-from accordant.model.term import Equal, Not, Term, symbols_of
+from accordant.model.term import Equal, Not, Term
 
 _GUARDS = 2
 """Optional premises of one lemma at most."""
@@ -69,11 +68,11 @@ class Schema:
         """Whether a lemma is about the log and its history alone."""
         return lemma in self._offered and self._offered[lemma][0] is None
 
-    def declarations(self, lemmas: Sequence[Lemma]) -> tuple[list[Declaration], list[Lemma]]:
-        """Return the histories that some lemmas need, and the lemmas that these do not imply."""
-        implied = {clause(one.premises, one.conclusion) for one in recorded(self._formulas)}
-        used = {symbol for lemma in lemmas for symbol in symbols_of(lemma.formula)}
-        return [*self.histories.declarations(used)], [x for x in lemmas if x not in implied]
+    @cached_property
+    def implied(self) -> dict[Lemma, str]:
+        """The lemmas that come with the declaration of a history, and its name."""
+        pairs = zip(recorded(self._formulas), self.histories.bodies, strict=True)
+        return {clause(one.premises, one.conclusion): symbol.name for one, symbol in pairs}
 
     def avoid(self, lemma: Lemma) -> None:
         """Offer the next weaker lemmas in place of one that has failed."""

@@ -20,6 +20,7 @@ from accordant.inference.printing.formulas import AND, ANY, Names, Phrases, name
 from accordant.inference.printing.grouping import Meaning, meanings
 from accordant.inference.printing.implications import Implication
 from accordant.inference.printing.names import titles
+from accordant.model.history import invariant_name
 from accordant.model.system import Model
 from accordant.model.term import (
     Apply,
@@ -61,33 +62,43 @@ def declarations(
     taken: Collection[str] = (),
     uses: Uses | None = None,
     supports: Mapping[Lemma, Sequence[tuple[Lemma | str, str]]] | None = None,
+    histories: Sequence[Declaration] = (),
+    implied: Mapping[Lemma, str] | None = None,
 ) -> tuple[Declaration, ...]:
     """Return lemmas as invariants, in the same order, with names that are not `taken`.
 
     `uses` has one use of a lemma for a comment, and `supports` all of them for the prover.
+    The `histories` come first. Lemmas that are `implied` by one of these, by name, are left out.
     Raises `Unsayable` if the language has no words for one of them.
     """
     phrases = Phrases(model)
-    taken = phrases.reserved.union(taken)
+    taken, implied = phrases.reserved.union(taken, (one.name for one in histories)), implied or {}
+    lemmas = [lemma for lemma in lemmas if lemma not in implied]
     named: dict[str, _Said] = {}
     for one in _with_cases(_said(phrases, meaning) for meaning in meanings(lemmas)):
         names = chain(one.names, (f"{one.names[0]}_{number}" for number in count(2)))
         named[next(name for name in names if name not in taken and name not in named)] = one
     called: dict[Lemma | str, str] = {x: name for name, one in named.items() for x in one.lemmas}
-    comments = _comments(called, uses or {})
+    comments = _comments(called, {x: use for x, use in (uses or {}).items() if x in called})
+    called |= {lemma: invariant_name(name) for lemma, name in implied.items()}
 
-    def supported(one: _Said) -> tuple[tuple[str, str], ...]:
-        every = (use for lemma in one.lemmas for use in (supports or {}).get(lemma, ()))
+    def supported(some: Iterable[Lemma]) -> tuple[tuple[str, str], ...]:
+        every = (use for lemma in some for use in (supports or {}).get(lemma, ()))
         return tuple(
             sorted({(called.get(c, c if isinstance(c, str) else ""), a) for c, a in every})
         )
 
-    return tuple(
+    auxiliary = (
+        replace(one, supports=supported(x for x, name in implied.items() if name == one.name))
+        for one in histories
+    )
+    invariants = (
         Declaration(
-            name, f"{comments.get(name, '')}invariant {name}:\n{_body(one)}", supported(one)
+            name, f"{comments.get(name, '')}invariant {name}:\n{_body(one)}", supported(one.lemmas)
         )
         for name, one in named.items()
     )
+    return (*auxiliary, *invariants)
 
 
 def _comments(names: Mapping[Lemma | str, str], uses: Uses) -> dict[str, str]:
