@@ -112,21 +112,47 @@ def _cuts(protocol: tree.Protocol, unused: Set[str]) -> Iterator[_Cut]:
 
 
 def _cuts_in(block: Sequence[tree.Statement], unused: Set[str]) -> Iterator[_Cut]:
+    """Yield what goes from a block; `pass` is left only if nothing else is."""
+    left = len(block)
     for statement in block:
-        if isinstance(statement, tree.If):
-            for number, branch in enumerate(statement.branches):
+        if _goes(statement, unused):
+            left -= 1
+            yield statement.span, "" if left else "pass"
+            if isinstance(statement, tree.Let):
+                unused = unused | {*mentions(statement.pattern)}
+        elif isinstance(statement, tree.If):
+            for branch in statement.branches:
                 if _names(branch.condition, unused):  # from here on only ghosts are assigned
-                    yield branch.span.to(statement.span), "" if number else "pass"
+                    yield branch.span.to(statement.span), ""
                     break
                 yield from _cuts_in(branch.body, unused)
             else:
                 yield from _cuts_in(statement.otherwise or (), unused)
-        elif isinstance(statement, tree.For) and not _names(statement.domain, unused):
-            yield from _cuts_in(statement.body, unused)
-        elif isinstance(statement, tree.Match) and not _names(statement.subject, unused):
-            for case in statement.cases:
-                yield from _cuts_in(case.body, unused)
-        elif _names(statement, unused):
-            yield statement.span, "pass"
-            if isinstance(statement, tree.Let):
-                unused = unused | {*mentions(statement.pattern)}
+        else:
+            for inner in _blocks(statement):
+                yield from _cuts_in(inner, unused)
+
+
+def _goes(statement: tree.Statement, unused: Set[str]) -> bool:
+    """Whether a statement reads or assigns an unused ghost, or has only such statements in it."""
+    match statement:
+        case tree.If(branches=(tree.Branch(condition=head), *_)):
+            pass
+        case tree.For(domain=head) | tree.Match(subject=head):
+            pass
+        case _:
+            return _names(statement, unused)
+    inner = (one for block in _blocks(statement) for one in block)
+    return _names(head, unused) or all(_goes(one, unused) for one in inner)
+
+
+def _blocks(statement: tree.Statement) -> list[Sequence[tree.Statement]]:
+    match statement:
+        case tree.If(branches=branches, otherwise=otherwise):
+            return [*(branch.body for branch in branches), otherwise or ()]
+        case tree.Match(cases=cases):
+            return [case.body for case in cases]
+        case tree.For(body=body):
+            return [body]
+        case _:
+            return []
