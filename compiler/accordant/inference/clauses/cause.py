@@ -89,7 +89,8 @@ class Cause:
                 for number, part in enumerate(parts):
                     decides = isinstance(term, Or) or (isinstance(term, Implies) and number == 1)
                     if evaluate(part, state, values) == decides:
-                        parts = (part,)
+                        # In a search, the rows that were found and then ruled out count too.
+                        parts = parts[: number + 1] if self._depth else (part,)
                         break
             case Ite(condition=condition, then=then, otherwise=otherwise):
                 parts = (condition, then if evaluate(condition, state, values) else otherwise)

@@ -45,7 +45,8 @@ _RECORD, LITERAL = 3, 2
 """The cost of a record and of a plain literal. A further variable or an equated pair costs 1."""
 
 _PARTS = 3
-"""The most records and further variables of a context, together."""
+"""The most records and further variables of a context, together. With so many, a context that has
+a record costs more, and its further variables are nodes."""
 
 _INSTANCES = 400
 """The most atoms of one context that come from one record, without stored values and with them."""
@@ -88,10 +89,12 @@ class Language:
         model, records = self.model, self.records
         kinds = (d.sort for d in model.sorts if isinstance(d, RoleSort | OpaqueSort | OrderedSort))
         sorts = [sort for sort in kinds if sort not in model.singles and sort != model.positions]
+        nodes = [sort for sort in sorts if sort in dict(model.role_sorts())]
         singles = ((record,) for record in self.rows)
         for some in ((), *singles, *combinations_with_replacement(records.rows, 2)):
             for count in range(_PARTS + 1 - len(some)):
-                for further in combinations_with_replacement(sorts, count):
+                kept = nodes if some and len(some) + count == _PARTS else sorts
+                for further in combinations_with_replacement(kept, count):
                     yield Context(self, some, further)
 
     def function(self, term: Term, variables: tuple[Var, ...]) -> Callable[..., Value]:
@@ -139,6 +142,7 @@ class Context:
         self._language, self._model, self._further = language, language.model, further
         self.records = records
         self.cost = sum(_RECORD + record.size - 1 for record in records) + len(further)
+        self.cost += 2 * (bool(records) and len(records) + len(further) == _PARTS)
 
     @cached_property
     def variables(self) -> tuple[Var, ...]:
@@ -169,8 +173,7 @@ class Context:
         """The atoms; those with one template are together."""
         atoms = [*self._projections()]
         if any(record in self._language.records.ranges for record in self.records):
-            numbers = {i for i, v in enumerate(self.variables) if v.sort == INT}
-            atoms = [atom for atom in atoms if not numbers.isdisjoint(atom.places)]
+            atoms = [atom for atom in atoms if 0 in atom.places]  # some row has the range's number
         else:
             atoms = [*self._comparisons(), *self._tests(), *self._conditions(), *atoms]
         runs: defaultdict[Record, list[Atom]] = defaultdict(list)

@@ -58,6 +58,9 @@ class Forms:
                 case Equal(left=Var() as kept, right=Var() as gone):
                     parts = [instantiate(part, {gone: kept}) for part in parts]
                     parts[place] = TRUE
+                case Quantified(kind="exists", variables=hidden, body=Apply() as row):
+                    names = {v: Var(f"{v.name} of part {place}", v.sort) for v in hidden}
+                    parts[place] = instantiate(row, names)
                 case _:
                     pass
         if (plain := self._lemma(parts)) is None:
@@ -88,7 +91,8 @@ class Forms:
             case Apply(symbol=less, arguments=pair) if less.kind == "less":
                 yield from (Not(Apply(less, pair[::-1])), Not(Equal(*pair)))
             case Not(operand=Quantified(kind="exists", variables=hidden, body=body)):
-                terms = [t for t in self._context.terms if free_variables(t) <= times.keys()]
+                known = (t for t in self._context.terms if free_variables(t) <= times.keys())
+                terms = [*dict.fromkeys((*times, *known))]
                 for one, term in product(hidden, terms):
                     if one.sort == term.sort:
                         others = (v for v in hidden if v != one)

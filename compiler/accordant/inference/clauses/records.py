@@ -1,7 +1,7 @@
 """Records: the kinds of rows that a state has, each as a formula over its columns.
 
 A record is a message, request or output, an element of a set or list that a node holds or a message
-carries, an integer up to a counter, or a message whose number its receiver has reached.
+carries, a number up to a counter, or a message whose number its receiver has reached.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from accordant.inference.shapes import cases_of
 from accordant.model.forms import instantiate
 from accordant.model.layout import Flat, leaves
 from accordant.model.operations import contains
-from accordant.model.sorts import ListSort, MapSort, SetSort
+from accordant.model.sorts import ListSort, MapSort, OrderedSort, SetSort
 from accordant.model.system import Action
 from accordant.model.term import (
     INT,
@@ -52,7 +52,7 @@ class Record(NamedTuple):
 class Records:
     """The records of a model, and the memberships in sets and lists that are values.
 
-    `rows` are stored or sent. `ranges` have an integer between 0 and a counter. `processed` are
+    `rows` are stored or sent. `ranges` have a number between 0 and a counter. `processed` are
     messages whose number is at most the one that their handler compares it with.
     """
 
@@ -62,7 +62,7 @@ class Records:
         self.rows = [*atoms, *(one for atom in atoms for one in self._with_elements(atom))]
         for template in (t for t in templates.wholes if isinstance(t.term, Apply)):
             self.rows += map(_record, self._elements(template.term))
-        self.ranges = [_record(formula, 4) for formula in self._ranges()]
+        self.ranges = [_record(formula, 2) for formula in self._ranges()]
         processed = (f for action in self._model.actions for f in self._processed(action, atoms))
         self.processed = [_record(formula, 2) for formula in dict.fromkeys(processed)]
         wholes = (*(d.sort for d in self._model.sorts_of(SetSort)), *templates.collections)
@@ -92,6 +92,13 @@ class Records:
 
     def _ranges(self) -> Iterator[Term]:
         number = Var("number", INT)
+        for template in self._templates.values:
+            count, kind = template.term, self._model.sort(template.term.sort.name)
+            if isinstance(count, Apply) and isinstance(kind, OrderedSort) and kind.next is not None:
+                value = Var("number", count.sort)
+                below, above = Apply(kind.less, (value, count)), Apply(kind.less, (count, value))
+                yield below
+                yield conjunction((Apply(kind.less, (Apply(kind.zero, ()), value)), Not(above)))
         for template in self._templates.counters:
             count = template.term
             yield conjunction((at_most(ZERO, number), negation(at_most(count, number))))

@@ -39,12 +39,12 @@ from accordant.model.term import (
     symbols_of,
 )
 
-COSTS = range(1, 19)
+COSTS = range(1, 22)
 """The costs of clauses."""
 
-_ASIDE = 4
+_ASIDE, _ASIDE_OF_STATE = 7, 2
 """What a record or literal costs more if it is no part of the CTI's cause. Without a step it is
-half of this: a property alone says less about the lemmas that imply it."""
+less: a property alone says little about the lemmas that imply it."""
 
 _ALONE = 2
 """What a comparison costs less if it is the only literal. Such clauses are few, and strong."""
@@ -97,7 +97,7 @@ class Separation:
         self.gave_up = False
         there = {record for record, rows in self._language.rows.items() if rows(cause.before)}
         read = {record for record in there if self._language.rows[record](cause.present)}
-        penalty = _ASIDE // 2 if cause.after is None else _ASIDE
+        penalty = _ASIDE_OF_STATE if cause.after is None else _ASIDE
         read.update(self.processed if cause.after is None else ())
         waiting = [
             (search.context.cost + penalty * max(aside, len({*records} - read)), search, aside > 0)
