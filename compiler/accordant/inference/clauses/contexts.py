@@ -77,7 +77,7 @@ class Language:
         records = self.records = Records(templates)
         self.rows = {
             record: _by_state(Query(self.model, record.variables, record.formula))
-            for record in (*records.rows, *records.ranges, *records.processed)
+            for record in (*records.rows, *records.ranges, *records.processed, *records.differences)
         }
         self._units = Units(self.model)
         self._functions: dict[tuple[Term, tuple[Var, ...]], Callable[..., Value]] = {}
@@ -90,7 +90,7 @@ class Language:
         kinds = (d.sort for d in model.sorts if isinstance(d, RoleSort | OpaqueSort | OrderedSort))
         sorts = [sort for sort in kinds if sort not in model.singles and sort != model.positions]
         nodes = [sort for sort in sorts if sort in dict(model.role_sorts())]
-        singles = ((record,) for record in self.rows)
+        singles = ((record,) for record in (*records.rows, *records.ranges, *records.processed))
         for some in ((), *singles, *combinations_with_replacement(records.rows, 2)):
             for count in range(_PARTS + 1 - len(some)):
                 kept = nodes if some and len(some) + count == _PARTS else sorts
@@ -265,20 +265,23 @@ class Context:
     def _projections(self) -> Iterator[Atom]:
         """Yield that some record has some of the terms, and any values in its other columns."""
         records, roles = self._language.records, dict(self._model.role_sorts())
-        for record in (*records.rows, *records.memberships, *records.processed):
-            is_member, is_processed = record in records.memberships, record in records.processed
+        derived = (*records.processed, *records.differences)
+        for record in (*records.rows, *records.memberships, *derived):
+            is_member, is_derived = record in records.memberships, record in derived
             for row in self._arguments(record):
                 places = tuple(i for i in row if i is not None)
                 hidden = [v.sort for v, i in zip(record.variables, row, strict=True) if i is None]
                 values = [i for i in places if self.terms[i].sort not in roles]
                 if len({*values}) < len(values) or (is_member and records.wholes & {*hidden}):
                     continue
+                if record in records.differences and not _hides_only_values(record, row):
+                    continue
                 template = self._language.projection(record, tuple(i is not None for i in row))
                 if template is None:
                     continue
                 stored = any(i >= len(self.variables) for i in places)
                 cost = LITERAL + record.size - 1 + stored
-                witness = bool(hidden) + (not is_processed and not roles.keys() >= {*hidden})
+                witness = bool(hidden) + (not is_derived and not roles.keys() >= {*hidden})
                 witness *= not _is_option_test(template.formula)
                 # As a premise it is a second record, which is more general in a context of two.
                 premise = 2 * (not is_member) + bool(hidden) + 6 * stored
@@ -295,6 +298,12 @@ class Context:
             pairs = zip(fitting, record.variables, strict=True)
             rows = product(*([*some, *[None] * (v.sort in roles)] for some, v in pairs))
             yield from islice((r for r in rows if any(i and i >= count for i in r)), _INSTANCES)
+
+
+def _hides_only_values(difference: Record, row: Sequence[int | None]) -> bool:
+    """Whether a row asks for some last columns of a known node's elements."""
+    known = sum(place is not None for place in row)
+    return 0 < known < len(difference.variables) and None not in row[:known]
 
 
 def _key(term: Term) -> Term | None:

@@ -7,6 +7,7 @@ carries, a number up to a counter, or a message whose number its receiver has re
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import permutations
 from typing import NamedTuple
 
 from accordant.inference.numeric.frames import sources
@@ -53,7 +54,8 @@ class Records:
     """The records of a model, and the memberships in sets and lists that are values.
 
     `rows` are stored or sent. `ranges` have a number between 0 and a counter. `processed` are
-    messages whose number is at most the one that their handler compares it with.
+    messages whose number is at most the one that their handler compares it with. `differences` are
+    the elements of one set of a node that another of its sets lacks, such as adds not yet removed.
     """
 
     def __init__(self, templates: Templates) -> None:
@@ -65,6 +67,7 @@ class Records:
         self.ranges = [_record(formula, 2) for formula in self._ranges()]
         processed = (f for action in self._model.actions for f in self._processed(action, atoms))
         self.processed = [_record(formula, 2) for formula in dict.fromkeys(processed)]
+        self.differences = [_record(formula, 2) for formula in _differences(atoms)]
         wholes = (*(d.sort for d in self._model.sorts_of(SetSort)), *templates.collections)
         self.wholes = frozenset(wholes)
         self.memberships = [_record(f) for s in wholes for f in self._elements(Var("whole", s))]
@@ -132,6 +135,16 @@ class Records:
                 yield from (
                     (v, mark) for v in numbers if isinstance(v, Var) and v.sort == mark.sort
                 )
+
+
+def _differences(atoms: Sequence[Record]) -> Iterator[Term]:
+    sets = [a for a in (r.formula for r in atoms) if isinstance(a, Apply) and a.symbol.holder]
+    for one, other in permutations((a for a in sets if not a.symbol.unique), 2):
+        (node, *columns), sorts = one.arguments, other.symbol.arguments
+        row = (node, *columns[len(columns) + 1 - len(sorts) :])
+        fits = one.symbol != other.symbol and sorts == tuple(term.sort for term in row)
+        if fits and len(row) > 1 and all(isinstance(term, Var) for term in columns):
+            yield conjunction((one, Not(Apply(other.symbol, row))))
 
 
 def _record(formula: Term, size: int = 1) -> Record:

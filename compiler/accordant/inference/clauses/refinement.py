@@ -23,7 +23,7 @@ from accordant.inference.numeric.templates import Templates
 from accordant.inference.numeric.walks import Walks
 from accordant.inference.search.argument import price
 from accordant.inference.search.cti import Claim
-from accordant.model.sorts import OpaqueSort, OrderedSort, SetSort
+from accordant.model.sorts import IntegerSort, OpaqueSort, OrderedSort, SetSort
 from accordant.model.system import Action, Assertion, Model
 from accordant.model.term import BOOL, INT, Implies, Quantified, Term, conjuncts, subterms
 from accordant.modelcheck.bmc.sat import Literal
@@ -53,11 +53,22 @@ _STRATEGIES = (Strategy(), Strategy(matching=False))
 
 
 def has_tagged_sets(model: Model) -> bool:
-    """Whether sets hold integers, such as tags or timestamps, and nothing is counted or timed."""
+    """Whether sets hold numbers, such as tags or timestamps, and nothing is counted or timed."""
     members = {declaration.member for declaration in model.sorts_of(SetSort)}
     sets = (s for s in model.symbols if s in members or (s.kind == "variable" and s.result == BOOL))
-    tagged = any(INT in symbol.arguments and not symbol.unique for symbol in sets)
+    numbers = {INT} if model.sorts_of(IntegerSort) else {INT, *model.counters}
+    tagged = any(not (numbers.isdisjoint(symbol.arguments) or symbol.unique) for symbol in sets)
     return tagged and model.clocks is None and not uses_sums(model)
+
+
+def sends_tagged_sets(model: Model) -> bool:
+    """Whether a model without integers sends sets of numbered things, and has no quorums.
+
+    Small instances of it have too many such sets for the IC3-style search to sample well.
+    """
+    columns = (declaration.member.arguments for declaration in model.sorts_of(SetSort))
+    tagged = any(len(sorts) > 2 and not model.counters.keys().isdisjoint(sorts) for sorts in columns)
+    return tagged and not model.quorums
 
 
 def refinement_of(

@@ -84,7 +84,8 @@ class Separation:
         self._chance.shuffle(self.states)
         self.seeds = self.states[:_SEEDS]
         self._language = Language(templates)
-        self.processed = frozenset(self._language.records.processed)
+        records = self._language.records
+        self.derived = frozenset((*records.processed, *records.differences))
         """Records that count as part of any cause without a step: they tell a node's history."""
         contexts = sorted(self._language.contexts(), key=lambda context: context.cost)
         self._searches = [_Search(self, context) for context in contexts]
@@ -98,7 +99,7 @@ class Separation:
         there = {record for record, rows in self._language.rows.items() if rows(cause.before)}
         read = {record for record in there if self._language.rows[record](cause.present)}
         penalty = _ASIDE_OF_STATE if cause.after is None else _ASIDE
-        read.update(self.processed if cause.after is None else ())
+        read.update(self.derived if cause.after is None else ())
         waiting = [
             (search.context.cost + penalty * max(aside, len({*records} - read)), search, aside > 0)
             for search in self._searches
@@ -185,7 +186,7 @@ class _Search:
         """Return the rows whose records are part of a cause; with `aside`, the others."""
         context, using = self.context, self._using
         rows = context.rows(cause.before)
-        history = self._whole.processed if cause.after is None else frozenset()
+        history = self._whole.derived if cause.after is None else frozenset()
         own = rows if history & {*context.records} else rows & context.rows(cause.present)
         searchable = -1
         for key, atoms in using.items():
