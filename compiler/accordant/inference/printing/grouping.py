@@ -73,14 +73,19 @@ def _subject(plain: Implication) -> Hashable:
         return plain
     first, *rest = plain.given
     in_row = free_variables(first) if _cases(first) else ()
-    if any(v.sort == INT and v not in in_row for v in plain.variables):
-        return plain  # in a conjunction with others the integer would not be guarded
+    if any(_needs_guard(v) and v not in in_row for v in plain.variables):
+        return plain  # in a conjunction with others the variable would not be guarded
     if any(isinstance(part, Operation) for term in rest for part in subterms(term)):
         return origin, plain.given  # it may guard a variable too
     if not any(s.mutable for s in symbols_of(first)):
         return origin, plain.given
     fixed = ((a.symbol, *(x if _is_fixed(x) else None for x in a.arguments)) for a in _cases(first))
     return origin, tuple(fixed) or first
+
+
+def _needs_guard(variable: Var) -> bool:
+    """Whether a variable is an integer, a list or a map; such sorts are named after their types."""
+    return variable.sort == INT or variable.sort.name.startswith(("list ", "map ", "nested "))
 
 
 def _is_origin(plain: Implication) -> bool:
