@@ -35,7 +35,7 @@ from accordant.model.forms import (
     transform,
     without_finite,
 )
-from accordant.model.sorts import IntegerSort
+from accordant.model.sorts import IntegerSort, ListSort
 from accordant.model.system import Action, Axiom, Model, Update
 from accordant.model.term import (
     BOOL,
@@ -88,6 +88,21 @@ class Hypothesis:
     formula: Term
     digest: str
     symbols: frozenset[Symbol]
+    source: Term | None = field(default=None, compare=False)
+    """The formula before it was encoded, in a model with lists."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Question:
+    """An obligation in the terms of the model itself, for `direct`.
+
+    Where the `action` is enabled and the `assumed` formulas hold, `goal` holds after the `updates`.
+    """
+
+    action: Action | None
+    updates: tuple[Update, ...]
+    goal: Term
+    assumed: tuple[Term, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,6 +120,7 @@ class Task:
     digest: str
     symbols: frozenset[Symbol]
     given: tuple[str, ...] = ()
+    question: Question | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,7 +187,30 @@ def obligations(
         *model.counters.values(),
         *(after for before, after in graphs if before != after),
     )
-    return Obligations(encoded, axioms, properties, tuple(tasks), tuple(untouched), total, enums)
+    work = Obligations(encoded, axioms, properties, tuple(tasks), tuple(untouched), total, enums)
+    return _with_sources(model, work) if model.sorts_of(ListSort) else work
+
+
+def _with_sources(model: Model, work: Obligations) -> Obligations:
+    """Add the formulas of the model itself to the properties and tasks, where there are any."""
+    own = frozenset(model.symbols)
+    sources = {p.name: p.formula for p in work.model.properties if symbols_of(p.formula) <= own}
+    sources |= {p.name: p.formula for p in model.properties}
+
+    def asked(task: Task) -> Task:
+        action, name = task.obligation.action, task.obligation.name
+        assertions = action.assertions if action is not None else ()
+        assumed = tuple(a.formula for a in assertions[: len(task.given)])
+        if task.obligation.kind == "assertion":
+            goal = conjunction(a.formula for a in assertions if a.name == name)
+            return replace(task, question=Question(action, (), goal, assumed))
+        if name not in sources:
+            return task
+        updates = model.initial if action is None else action.updates
+        return replace(task, question=Question(action, updates, sources[name], assumed))
+
+    properties = tuple(replace(h, source=sources.get(h.name)) for h in work.properties)
+    return replace(work, properties=properties, tasks=tuple(map(asked, work.tasks)))
 
 
 def exclusion(work: Obligations, action: Action) -> Task:
@@ -185,6 +224,8 @@ def consequence(work: Obligations, name: str) -> Obligations:
     formula = next(p.formula for p in work.model.properties if p.name == name)
     step = Transition(None, (), work.members)
     task = step.task(Obligation("assertion", name, None), step.before(formula))
+    if (source := next(p.source for p in work.properties if p.name == name)) is not None:
+        task = replace(task, question=Question(None, (), source))
     others = tuple(p for p in work.properties if p.name != name)
     return replace(work, properties=others, tasks=(replace(task, inductive=True),), untouched=())
 

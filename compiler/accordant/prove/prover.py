@@ -29,8 +29,9 @@ exists, matching is also tried with one of them at a time.
 
 With integers the attempts are fewer, and the chase gets a weakened question (see `integer_order`).
 With sums they are made with few lemmas about them first, and then with more (see `sum_lemmas`).
-With lists each is made with the laws of the prefix order and with those of the elements (see
-`collection_laws`). With maps alone, all of the above comes first (see `first_order`).
+With lists `direct_attempts` comes first. Then each is made with the laws of the prefix order and
+with those of the elements (see `collection_laws`).
+With maps alone, all of the above comes first (see `first_order`).
 
 The time for one obligation has a heavy tail: where one seed runs away, the next mostly proves it in
 a fraction of a second. So budgets are small at first, and other seeds come before longer ones.
@@ -72,6 +73,7 @@ from accordant.model.term import (
 from accordant.prove.blocking import FrugalChase
 from accordant.prove.collection_encoding import Collections
 from accordant.prove.collection_laws import Strength
+from accordant.prove.direct_attempts import DirectProver
 from accordant.prove.first_order import FirstOrder
 from accordant.prove.fragment import adds_no_cycle, alternations, functions
 from accordant.prove.instantiation import HORIZON, WORK, Chase
@@ -156,6 +158,7 @@ class Prover:
             if not s.mutable and len(s.arguments) == 1 and s.result in roles
         )
         self._collections = Collections(theory.sorts, theory.members)
+        self._direct = DirectProver(theory, seed) if self._collections.has_lists else None
         weight = _WITNESS if self._collections else 1
         self._matching = Matching(Translator(theory.members), theory.members, self._orders, weight)
         self._summing = frozenset(h.digest for h in hypotheses if self._has_sums([h.formula]))
@@ -201,6 +204,11 @@ class Prover:
         `near` are cores of earlier proofs of the same formulas, possibly with other hypotheses.
         """
         start = time.monotonic()
+        if self._direct and task.question is not None:
+            near = tuple(near)
+            core = self._direct.prove(task, self._hypotheses(task), effort, near, deadline)
+            if core is not None:
+                return Finding("unsat", core, "", time.monotonic() - start)
         if self._without_maps and (part := self._without_maps[0].task(task)):
             found = self._without_maps[1].prove(part, effort, near := tuple(near), deadline)
             if found.status == "unsat":

@@ -39,7 +39,7 @@ class Queries(Prover):
         theory = Theory.of(work)
         super().__init__(theory, 0)
         self._integers = True
-        self._without_maps = None
+        self._without_maps = self._direct = None
         self._next = _Attempt((), False, False, 0, 0)
         self._failed: set[tuple[str, _Attempt]] = set()
 
