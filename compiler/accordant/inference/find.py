@@ -34,6 +34,7 @@ from accordant.inference.numeric.houdini import Houdini
 from accordant.inference.numeric.search import NumericSearch
 from accordant.inference.printing.declare import declarations
 from accordant.inference.quorum_facts import missing_facts
+from accordant.inference.replication.search import prove_log
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.cti import Claim
@@ -358,6 +359,24 @@ class _Finding(_Problem):
 
 class _NumericFinding(_Problem):
     def result(self) -> Found:
+        """Try the schema for replicated logs, if it fits; then the general search."""
+        share = self.deadline.within(self.deadline.remaining * 3 / 4)
+        proof = prove_log(self.model, self.scope, self.options.seed, share, self.progress)
+        if proof is None:
+            return self._general()
+        facts = (found.declaration for found in self.facts if found.fact.name in proof.axioms)
+        said = (*facts, *proof.declarations)
+        if not proof.open:
+            return Found(said, True)
+        safety = (p.name for p in self.model.properties if p.kind == "safety")
+        proved = tuple(name for name in safety if name in proof.proved)
+        found = self._general()
+        if found.complete or len(found.proved) >= len(proved):
+            return found
+        reason = f"no candidate invariants make {', '.join(proof.open)} inductive"
+        return Found(said, False, reason, proved=proved)
+
+    def _general(self) -> Found:
         search = NumericSearch(
             self.model, self.scope, self.options.seed, self.deadline, self.progress, self._argument
         )

@@ -1,0 +1,100 @@
+"""Random executions in which leaders have time to replicate, and logs to diverge."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Hashable, Iterator
+from itertools import islice
+
+from accordant.deadline import Deadline
+from accordant.finite.structure import Structure, Value
+from accordant.inference.numeric.walks import Walks
+from accordant.inference.sampling import sizes
+from accordant.model.sorts import OpaqueSort, OrderedSort
+from accordant.model.system import Action, Crashed, Model, Received
+from accordant.model.term import Symbol
+from accordant.modelcheck.scope import Scope
+
+_STEPS = (40, 80, 120)
+"""The lengths of executions."""
+
+_BURSTS, _BURST = 700, 20
+"""The number of short executions from earlier states, and their steps."""
+
+_EPOCHS = 7
+"""The values of each ordered sort."""
+
+_CALM = 12
+"""For about so many steps the same node is cut off, or none."""
+
+
+class Executions(Walks):
+    """Executions in which steps that change `epochs` without a message are rare."""
+
+    def __init__(self, model: Model, scope: Scope, epochs: Collection[Symbol], seed: int) -> None:
+        super().__init__(model, scope, (0, 1), seed)
+        scopes = sizes.samples(model, scope)[:2]  # with three nodes, any two are a quorum
+        for declaration in model.sorts:
+            if isinstance(declaration, OrderedSort | OpaqueSort):
+                size = _EPOCHS if isinstance(declaration, OrderedSort) else 3
+                scopes = [one.resized(declaration.sort.name, size) for one in scopes]
+        self._starts = [some for one in scopes if (some := self._initial(one))]
+        self._epochs = epochs
+
+    def execution(self) -> list[Structure]:
+        """Return the states of one execution; none if the instance has no initial state."""
+        if not self._starts:
+            return []
+        start = self._chance.choice(self._chance.choice(self._starts))
+        return [start, *self._walk(start)]
+
+    def explore(self, cell: Callable[[Structure], Hashable], deadline: Deadline) -> list[Structure]:
+        """Return one state for each `cell` that is reached; None is no cell. Raises `OutOfTime`.
+
+        Short executions start from the states found so far, so rare situations are combined.
+        """
+        chance, seen = self._chance, set[Hashable]()
+        found = [some[:_BURST] for some in self._starts]
+        for number in range(_BURSTS if found else 0):
+            deadline.check()
+            own = found[number % len(found)]
+            start = own[max(chance.randrange(len(own)) for _ in range(chance.choice((1, 2))))]
+            for state in islice(self._walk(start), _BURST):
+                if (key := cell(state)) is None:
+                    break
+                if key not in seen:
+                    seen.add(key)
+                    own.append(state)
+        return [state for own in found for state in own]
+
+    def _weight(self, action: Action) -> float:
+        chance = self._chance
+        if isinstance(action.trigger, Crashed):
+            return chance.choice((0.0, 0.02, 0.1))
+        if isinstance(action.trigger, Received):
+            return chance.choice((1.0, 2.0, 3.0))
+        if not action.changed.isdisjoint(self._epochs):
+            return chance.choice((0.1, 0.2, 0.4))
+        return chance.choice((0.3, 0.6, 1.2))
+
+    def _walk(self, state: Structure) -> Iterator[Structure]:
+        chance, actions = self._chance, self._model.actions
+        taken: set[tuple[Value, ...]] = set()
+        left, away = chance.choice(_STEPS), None
+        for action in chance.choices(actions, [*map(self._weight, actions)], k=8 * left):
+            arguments = self._arguments(action, state, taken)
+            if arguments is None:
+                continue
+            if isinstance(action.trigger, Received):
+                ends = {arguments[action.node], arguments[action.trigger.sender]}
+                if away in ends and len(ends) > 1:
+                    continue
+            for name, holds in self._machine.assertions(action).items():
+                if not holds(state, *(arguments[p] for p in action.parameters)):
+                    self.broken.add(name)
+            before, state = state, self._machine.apply(action, state, arguments)
+            if state is not before:
+                yield state
+                if not chance.randrange(_CALM):
+                    away = chance.choice((None, arguments[action.node]))
+                if not (left := left - 1):
+                    return
