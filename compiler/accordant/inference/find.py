@@ -20,8 +20,10 @@ from msgspec import structs
 
 from accordant.cache import Cache
 from accordant.deadline import GRACE, Deadline, OutOfTime, limited, time_left
+from accordant.finite.integers import has_computed_values
 from accordant.inference.atoms.atom import Word
 from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.clauses.refinement import sends_tagged_sets
 from accordant.inference.declaration import Declaration
 from accordant.inference.denial.search import LEVELS, DenialSearch, compares_logs, is_applicable
 from accordant.inference.lemma import Lemma
@@ -44,7 +46,6 @@ from accordant.inference.search.ledger import Ledger
 from accordant.inference.search.loop import FEWER_SECONDS, Search, Stuck
 from accordant.inference.search.sparse import SparseTransition, narrowed
 from accordant.inference.search.transition import Transition
-from accordant.model.sorts import IntegerSort
 from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
 from accordant.modelcheck.scope import Scope
@@ -111,13 +112,27 @@ def find(
         return Found((), False, "the spec allows no small number of nodes")
     chosen = options or Options()
     chosen = replace(chosen, seconds=min(chosen.seconds, time_left()))
-    kind = _NumericFinding if model.sorts_of(IntegerSort) else _Finding
     try:
         return limited(
-            chosen.seconds, lambda: kind(model.without_instances, scope, chosen, progress).result()
+            chosen.seconds, lambda: _find(model.without_instances, scope, chosen, progress)
         )
     except OutOfTime:
         return Found((), False, "time ran out")
+
+
+def _find(model: Model, scope: Scope, options: Options, progress: Callable[[str], None]) -> Found:
+    """Run the searches that suit a model."""
+    if has_computed_values(model):
+        return _NumericFinding(model, scope, options, progress).result()
+    if not sends_tagged_sets(model):
+        return _Finding(model, scope, options, progress).result()
+    deadline = Deadline(options.seconds)
+    first = _Finding(model, scope, replace(options, seconds=options.seconds / 3), progress).result()
+    if first.complete:
+        return first
+    rest = replace(options, seconds=deadline.remaining)
+    second = _NumericFinding(model, scope, rest, progress).result()
+    return second if second.complete or len(second.proved) > len(first.proved) else first
 
 
 def _last(seconds: float) -> Deadline:
