@@ -171,13 +171,21 @@ def verify_with_found(
             return verify_with_found(replace(one, model=model), inner, progress, seconds, tell)
 
         return with_objects(one.model, options, progress, tell, rest)
-    start = time.monotonic()
+    start, options = time.monotonic(), replace(options, advisor=_advice)
 
     def work(progress: Progress, tell: Callable[[Result], None]) -> Report:
         return _verify_with_found(one, options, progress, seconds, tell)
 
     report = report_in_time(one.model, options.timeout, options.only, progress, tell, work)
     return structs.replace(report, seconds=time.monotonic() - start)
+
+
+def _advice(
+    model: Model, obligations: Sequence[Obligation], seconds: float
+) -> Mapping[Obligation, set[str]]:
+    from accordant.inference.advisor import needs
+
+    return needs(model, obligations, seconds)
 
 
 def _verify_with_found(

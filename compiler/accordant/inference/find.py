@@ -225,7 +225,8 @@ class _Finding(_Problem):
         free = sizes.as_proofs_see(self.model, self.scope)
         small = sizes.affordable(self.model, free)
         bounded = self.options.native and is_applicable(self.model)
-        if bounded and compares_logs(self.model) != self.options.swapped:
+        has_log = bounded and (compares_logs(self.model) or find_log(self.model) is not None)
+        if bounded and has_log != self.options.swapped:
             if (found := self._bounded(free)) is not None:
                 return found
             bounded = False
@@ -262,10 +263,10 @@ class _Finding(_Problem):
     def _bounded(self, free: Scope) -> Found | None:
         """Search in the bounded language, and the schema for a log; None if they have no proof."""
         plain, log = self.model, find_log(self.model)
-        if log is None:
+        histories = None if log is None else Histories(plain, log)
+        if log is None or histories is None or not histories.can_be_declared:
             evidence = self._evidence(free)
         else:
-            histories = Histories(plain, log)
             self.model = histories.model
             evidence = self._evidence(free, partial(DefiningEvidence, histories.monotone))
             self.schema = Schema(evidence, log, histories, self.deadline)

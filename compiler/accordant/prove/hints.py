@@ -45,6 +45,14 @@ class HintedProver(Prover):
         self, task: Task, effort: Effort, near: Iterable[frozenset[str]]
     ) -> Iterator[_Attempt]:
         """With a hint, begin with the kinds of attempt by which inference has found its proofs."""
+        if effort == "peek":
+            given = self._hypotheses(task)
+            for core in near:
+                cached = tuple(h for h in given if h.digest in core)
+                yield _Attempt(cached, False, True, WORK // 6, self._seed, horizon=HORIZON)
+            yield _Attempt(self._stratified(task), False, False, _GLANCE, self._seed)
+            yield _Attempt(given, False, True, WORK // 10, self._seed, horizon=HORIZON)
+            return
         if self._left_out and not effort.startswith("on to"):
             given = self._hypotheses(task)
             yield _Attempt(given, False, False, _GLANCE, self._seed)

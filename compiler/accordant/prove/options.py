@@ -11,6 +11,8 @@ from accordant.modelcheck import LIVENESS_STATES
 if TYPE_CHECKING:
     from accordant_common.workers.pool import Crew
 
+    from accordant.prove.advice import Advisor
+
 
 @dataclass(frozen=True, slots=True)
 class VerifyOptions:
@@ -29,6 +31,7 @@ class VerifyOptions:
     `vacuity`: false only where the caller checks a larger system for it.
     `endless`: whether the search beside inference may use all of inference's time, if that is more
     than `search_seconds`, and go on to ever larger instances.
+    `advisor`: who suggests hypotheses for the obligations that are not proved at a glance.
     """
 
     timeout: float = 300.0
@@ -46,3 +49,4 @@ class VerifyOptions:
     objects: bool = True
     vacuity: bool = True
     endless: bool = False
+    advisor: Advisor | None = None

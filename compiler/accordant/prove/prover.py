@@ -95,8 +95,9 @@ from accordant.prove.theory import Theory as Theory
 from accordant.prove.translate import Translator, assume
 from accordant.prove.triggers import Form, Matching, noticed
 
-Effort = Literal["glance", "short", "long", "on to short", "on to long"]
-"""How much is tried. `on to` is what comes after the effort before, which was made in vain."""
+Effort = Literal["peek", "glance", "short", "long", "on to short", "on to long"]
+"""How much is tried. `on to` is what comes after the effort before, which was made in vain.
+`peek` is for `hints.HintedProver`, before there are hints."""
 
 _BUDGET = 2_000_000  # solver steps of a first attempt; about half a second
 _GLANCE = 100_000  # of a glance at what is easy

@@ -27,7 +27,10 @@ from accordant.model.membership import at_shared_sets
 from accordant.model.system import Axiom, Model, Property
 from accordant.model.term import conjunction, subterms
 from accordant.modelcheck.replay import ReplayError
+from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import assumptions, work_of
+from accordant.prove.claims import assertions_of, has_claims
+from accordant.prove.claims import names_of as names_of
 from accordant.prove.corollaries import Corollaries
 from accordant.prove.dependencies import closure, dependencies
 from accordant.prove.facts import contradictory, prove_facts
@@ -101,27 +104,6 @@ def usable(model: Model, facts: Sequence[FactResult]) -> tuple[Axiom, ...]:
         and ("fact", fact.name) in proved
         and all(("available", sort.name) in proved for sort in fact.vacuous_without)
     )
-
-
-def names_of(model: Model) -> tuple[str, ...]:
-    """Return the names that `VerifyOptions.only` may hold."""
-    return (
-        *(fact.name for fact in model.facts),
-        *(property_.name for property_ in model.properties),
-        *(possibility.name for possibility in model.possibilities),
-        *(eventuality.name for eventuality in model.eventualities),
-        *(claim.name for claim in model.linearizabilities),
-        *(scenario.name for scenario in model.scenarios),
-        *(action.name for action in model.actions),
-        *(assertion.name for action in model.actions for assertion in action.assertions),
-    )
-
-
-def _has_claims(model: Model) -> bool:
-    """Whether the spec states anything that `verify` checks."""
-    declared = (model.facts, model.properties, model.possibilities, model.eventualities)
-    assertions = (action.assertions for action in model.actions)
-    return any((*declared, model.linearizabilities, model.scenarios, *assertions))
 
 
 def verify(
@@ -294,7 +276,7 @@ class _Verification:
                 self._shown(),
                 notes=self.options.search,
             )
-        if _has_claims(self.model):
+        if has_claims(self.model):
             return findings
         message = f"{self.model.name} has no claims to check"
         return (*findings, Finding("note", "nothing_claimed", self.model.name, message, None))
@@ -325,14 +307,23 @@ class _Verification:
                 return answers, results
             for task in tasks:
                 self._note(task, Unknown("out of time"), 0.0)
-            derived = self.corollaries.beforehand(tasks)
-            rest = replace(self.work, tasks=tuple(task for task in tasks if task not in derived))
-            solved = derived | {answer.task: answer for answer in self._solve(rest, noted=True)}
-            found = [solved[task] for task in tasks]
+            found = self._glance(tasks)
             results += self._results(found)
             answers += found
             self._show_without_lemmas(answers, results)
             self._lean_on_less(answers, results)
+
+    def _glance(self, tasks: Sequence[Task]) -> list[Answer]:
+        """Return the first answers. Histories call for corollaries, and for hints."""
+        solved = self.corollaries.beforehand(tasks)
+        work = replace(self.work, tasks=tuple(task for task in tasks if task not in solved))
+        if (advisor := self.options.advisor) and lacks_hints(self.model):
+            solved |= {one.task: one for one in self._solve(work, "peek", noted=True)}
+            hard = tuple(t for t in work.tasks if not isinstance(solved[t].outcome, Proved))
+            model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
+            work = advised(replace(work, tasks=hard), model, advisor, self.left / 2)
+        solved |= {one.task: one for one in self._solve(work, noted=True)}
+        return [solved[task] for task in tasks]
 
     def _selected(self, one: Task | ObligationResult, names: Set[str]) -> bool:
         action = one.obligation.action
@@ -356,7 +347,7 @@ class _Verification:
         """Yield the properties and assertions of the model, in the order of the report."""
         yield from (p for p in self.model.properties if p.kind == "safety")
         yield from (p for p in self.model.properties if p.kind != "safety")
-        yield from _assertions(self.model)
+        yield from assertions_of(self.model)
 
     # --- obligations -------------------------------------------------------------------------
 
@@ -668,13 +659,6 @@ def _no_numbers(model: Model) -> Finding:
     names = ", ".join(assumption.parameter for assumption in model.assumptions)
     message = f"the assumptions about {names} are unsatisfiable, so every claim holds vacuously"
     return Finding("error", "inconsistent", model.name, message, model.assumptions[0].span)
-
-
-def _assertions(model: Model) -> Iterator[Property]:
-    """Yield the assertions of all actions, for which there is a verdict like any other."""
-    for action in model.actions:
-        for assertion in action.assertions:
-            yield Property("assertion", assertion.name, assertion.formula, assertion.span)
 
 
 def _key(task: Task) -> tuple[str, str, str | None]:

@@ -226,7 +226,7 @@ class DenialSearch(Search):
     # --- the prover ---------------------------------------------------------------------------
 
     def _proves_step(self, claim: Claim, action: Action, steps: Steps, work: int) -> bool:
-        """Try one action with a minimal core of an instance: more hypotheses distract the prover."""
+        """Try one action with a minimal core of an instance: more hypotheses are a distraction."""
         ask = partial(steps.needed, claim, soon=True, by=action)
         core = ask(self._attempts.given(claim))
         return core is not None and self.proofs.prove_step(claim, action, _fewest(ask, core), work)

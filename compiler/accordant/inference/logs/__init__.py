@@ -1,1 +1,1 @@
-"""Replicated logs in maps: their shape, their history variables, and candidate lemmas about them."""
+"""Replicated logs in maps: their shape, their history variables, and candidate lemmas."""

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from accordant.inference.atoms.quorums import some_quorum
 from accordant.inference.declaration import Declaration
 from accordant.inference.logs.shape import Log, content_of, holds, zero_of
-from accordant.inference.printing.formulas import Phrases
+from accordant.inference.printing.formulas import Phrases, Unsayable
 from accordant.inference.printing.histories import history_declaration
 from accordant.inference.printing.names import snake
 from accordant.inference.printing.spec_names import spec_words
@@ -133,6 +133,14 @@ class Histories:
         self.model, symbol = with_history(self.model, name, formals, body)
         self.bodies[symbol], self._comments[symbol] = (formals, body), comment
         return symbol
+
+    @property
+    def can_be_declared(self) -> bool:
+        """Whether the language has words for all of them: it has none for the tag of an option."""
+        try:
+            return bool([*self.declarations(self.bodies)])
+        except Unsayable:
+            return False
 
     def declarations(self, used: Collection[Symbol]) -> Iterator[Declaration]:
         """Yield the declarations of some of them, and of those that these depend on."""

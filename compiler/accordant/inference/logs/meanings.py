@@ -74,14 +74,14 @@ class Meanings:
         return low == high or self._holds(Family(self._place.premises, self._f.at_most(low, high)))
 
     def _offer(self, conclusion: Term, *more: Term, guards: Sequence[Term] = ()) -> bool:
-        """Offer that the place and `more` imply a conclusion, and of a ghost also the converse."""
+        """Offer that the place and `more` imply a conclusion, and of a set also the converse."""
         place = self._place
         tests = tuple(dict.fromkeys((*place.guards, *guards)))
         found = self._keep(Family((*place.premises, *more), conclusion, tests))
         stored = place.symbol is not None and not place.symbol.is_history
-        if found and stored and not more and len(place.premises) == 1:
-            if free_variables(place.premises[0]) <= free_variables(conclusion):
-                self._keep(Family((conclusion,), place.premises[0], tuple(guards)))
+        for row in place.premises if found and stored and not more else ():
+            if free_variables(row) <= free_variables(conclusion):
+                self._keep(Family((conclusion,), row, tuple(guards)))
         return found
 
     def _positions(

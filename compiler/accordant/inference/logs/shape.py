@@ -38,8 +38,8 @@ class Log:
     """The `entries` of each `node`, with its `epoch` in the column `stamp` of the content.
 
     `contents` are further maps that are written with it. The index `end` is that of the last entry,
-    or `exclusive`ly the one after it. A node that `leads` creates entries, and a `quorum` stores them.
-    Then the leader may advance its `commit` index.
+    or `exclusive`ly the one after it. A node that `leads` creates entries, and a `quorum` stores
+    them. Then the leader may advance its `commit` index.
     """
 
     node: Var

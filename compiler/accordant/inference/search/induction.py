@@ -91,9 +91,9 @@ class Proofs(Ledger):
         """
         known, ranks = _ranked(claim, likely, allowed), _ranked(claim, likely, ())
         for task in self._tasks_of(claim):
-            if task.obligation.action is not None and not self._is_known(task, known):
-                if not self._quickly(task, ranks):
-                    return task.obligation.action
+            action = task.obligation.action
+            if action and not (self._is_known(task, known) or self._quickly(task, ranks)):
+                return action
         return None
 
     def prove_step(self, claim: Claim, action: Action, given: Sequence[Claim], work: int) -> bool:
@@ -114,8 +114,8 @@ class Proofs(Ledger):
         """
         self._tasks[claim] = [task := self._consequence(claim)]
         self._derived.add(claim)
-        ranks = {other: 1 for other in given if isinstance(other, Lemma)}
-        if self._is_known(task, {**ranks}) or self._attempt(task, {**ranks}, WORK):
+        ranks: dict[Claim, int] = {other: 1 for other in given if isinstance(other, Lemma)}
+        if self._is_known(task, ranks) or self._attempt(task, ranks, WORK):
             return self._cores[task.digest]
         return None
 

@@ -1,0 +1,74 @@
+"""Which of a spec's properties an obligation needs, as an unsat core of a small instance shows.
+
+The prover soon decides an obligation from a minimal set of hypotheses, and often not from ten more.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from accordant.deadline import Deadline, OutOfTime
+from accordant.inference.denial.clauses import clause
+from accordant.inference.lemma import Lemma
+from accordant.inference.sampling import sizes
+from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.sparse import SparseTransition, narrowed
+from accordant.model.forms import numbered, rename
+from accordant.model.system import Model
+from accordant.model.term import And, Implies, Quantified, Term
+from accordant.verdict import Obligation
+
+
+def needs(
+    model: Model, obligations: Sequence[Obligation], seconds: float
+) -> dict[Obligation, set[str]]:
+    """Return the names of properties for those obligations that hold in the instance."""
+    found: dict[Obligation, set[str]] = {}
+    if (first := sizes.first(model)) is None:
+        return found
+    narrow, free = narrowed(model), sizes.as_proofs_see(model, first)
+    clauses = {
+        p.name: [*_clauses((), rename(p.formula, numbered("v"), {}))] for p in model.properties
+    }
+    with suppress(OutOfTime):
+        scope = sizes.longer(narrow, sizes.affordable(narrow, free))
+        steps = Steps(model, scope, Deadline(seconds), SparseTransition)
+        for obligation in (one for one in obligations if one.name in clauses):
+            if (names := _least(steps, clauses, obligation)) is not None:
+                found[obligation] = names
+    return found
+
+
+def _least(steps: Steps, clauses: dict[str, list[Lemma]], goal: Obligation) -> set[str] | None:
+    def core(own: Lemma, names: Sequence[str], soon: bool) -> list[str] | None:
+        given = (lemma for name in (*chosen, *names) for lemma in clauses[name])
+        used = steps.needed(own, given, soon=soon, by=goal.action)
+        if used is None:
+            return None
+        return [name for name in names if not {*used}.isdisjoint(clauses[name])]
+
+    chosen = [goal.name]
+    for own in clauses[goal.name]:
+        names = core(own, [name for name in clauses if name not in chosen], soon=False)
+        if names is None:
+            return None
+        for name in sorted(names, key=lambda name: not any(x.existential for x in clauses[name])):
+            if name in names:
+                fewer = core(own, [other for other in names if other != name], soon=True)
+                names = names if fewer is None else fewer
+        chosen += names
+    return {*chosen}
+
+
+def _clauses(premises: tuple[Term, ...], formula: Term) -> Iterator[Lemma]:
+    """Yield lemmas with few variables each that together say that premises imply a formula."""
+    match formula:
+        case Quantified(kind="forall", body=body):
+            yield from _clauses(premises, body)
+        case Implies(left=left, right=right):
+            yield from _clauses((*premises, left), right)
+        case And(operands=parts):
+            yield from (lemma for part in parts for lemma in _clauses(premises, part))
+        case _:
+            yield clause(premises, formula)

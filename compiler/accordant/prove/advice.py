@@ -1,0 +1,44 @@
+"""Asking for hints (see `hints`) where obligations of a spec with histories are still open.
+
+Inferred invariants come with hints, but lose them when they are written into the spec.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, TypeAlias
+
+from msgspec import structs
+
+from accordant.finite.integers import has_computed_values
+from accordant.model.history import has_histories
+from accordant.verdict import Obligation
+
+if TYPE_CHECKING:
+    from accordant.model.system import Model
+    from accordant.prove.obligations import Obligations
+
+Advisor: TypeAlias = "Callable[[Model, Sequence[Obligation], float], Mapping[Obligation, set[str]]]"
+"""Names, within some seconds, the properties that the proofs of some obligations probably need."""
+
+
+def lacks_hints(model: Model) -> bool:
+    """Whether a model has histories and no hints, and is one that an advisor can ground."""
+    hinted = any(one.supports for one in model.properties)
+    return has_histories(model) and not hinted and not has_computed_values(model)
+
+
+def advised(work: Obligations, model: Model, advisor: Advisor, seconds: float) -> Obligations:
+    """Return some work on a model with hints for its tasks."""
+    steps = [task.obligation for task in work.tasks if task.obligation.kind == "preserved"]
+    needs = advisor(model, steps, seconds) if steps else {}
+    uses = {(one.name, one.action.name): names for one, names in needs.items() if one.action}
+
+    def supports(name: str) -> tuple[tuple[str, str], ...]:
+        """One without any is given to every task, as those of the encoding must be."""
+        own = ((name, name),) * any(p.name == name for p in model.properties)
+        return *own, *(use for use, names in uses.items() if name in names)
+
+    properties = tuple(structs.replace(p, supports=supports(p.name)) for p in work.model.properties)
+    return replace(work, model=structs.replace(work.model, properties=properties)) if uses else work

@@ -1,0 +1,35 @@
+"""What a model claims, by kind and by name."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from accordant.model.system import Model, Property
+
+
+def names_of(model: Model) -> tuple[str, ...]:
+    """Return the names that `VerifyOptions.only` may hold."""
+    return (
+        *(fact.name for fact in model.facts),
+        *(property_.name for property_ in model.properties),
+        *(possibility.name for possibility in model.possibilities),
+        *(eventuality.name for eventuality in model.eventualities),
+        *(claim.name for claim in model.linearizabilities),
+        *(scenario.name for scenario in model.scenarios),
+        *(action.name for action in model.actions),
+        *(assertion.name for action in model.actions for assertion in action.assertions),
+    )
+
+
+def has_claims(model: Model) -> bool:
+    """Whether the spec states anything that `verify` checks."""
+    declared = (model.facts, model.properties, model.possibilities, model.eventualities)
+    assertions = (action.assertions for action in model.actions)
+    return any((*declared, model.linearizabilities, model.scenarios, *assertions))
+
+
+def assertions_of(model: Model) -> Iterator[Property]:
+    """Yield the assertions of all actions, for which there is a verdict like any other."""
+    for action in model.actions:
+        for assertion in action.assertions:
+            yield Property("assertion", assertion.name, assertion.formula, assertion.span)
