@@ -180,8 +180,8 @@ class DenialSearch(Search):
             else:
                 self._showing = steps
                 return False
-            used = () if used is None else _fewest(ask, used, [*pools[0], *needs])
-            needs = [*dict.fromkeys((*needs, *used))]
+            more = () if used is None else _fewest(ask, used, [*pools[0], *needs])
+            needs = [*dict.fromkeys((*needs, *more))]
         argument.needs[claim] = tuple(needs)
         return True
 

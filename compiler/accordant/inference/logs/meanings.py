@@ -227,7 +227,7 @@ class Meanings:
         if place.node is None:
             voters = [node for node in voters if node == place.values[0]]
         held = [f.held(voter, t, k) for voter in voters[:1]]
-        for stamp, index in product((s for s in self._stamps if s != epoch), indexes * bool(held)):
+        for stamp, index in product((s for s in self._stamps if s != epoch), indexes if held else ()):
             covers = conjunction((log.within(k, index), some(f.had(stamp, k, own), own)))
             self._offer(covers, *held, *earlier, guards=(f.positive(t),))
         for candidate in (node for node in self._nodes if node not in voters and not indexes):

@@ -45,7 +45,8 @@ def places(f: Formulas) -> Iterator[Place]:
             continue
         for row in _rows(f.model, symbol):
             atom, free = Apply(symbol, row), tuple(x for x in row if isinstance(x, Var))
-            premises, values = ((atom,), free) if symbol.result == BOOL else ((), (*free, atom))
+            premises = (atom,) if symbol.result == BOOL else ()
+            values: tuple[Term, ...] = free if premises else (*free, atom)
             if not symbol.holder:
                 yield Place(symbol, premises, values, f.tests(free))
             elif len(row) > 1:
