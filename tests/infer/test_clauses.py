@@ -5,9 +5,11 @@ from accordant.api.inferred import extended
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
+from accordant.inference.clauses.refinement import refinement_of
 from accordant.inference.clauses.units import Units
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.numeric.walks import Walks
+from accordant.inference.printing.declare import declarations
 from accordant.inference.sampling import sizes
 from accordant.model.sorts import SetSort
 from accordant.prove.verify import verify
@@ -77,3 +79,20 @@ def test_times_and_ranks_have_different_units():
         for symbol in model.symbols
     }
     assert unit["clock"] == unit["store.time"] != unit["rank"] == unit["store.rank"]
+
+
+def test_random_executions_of_a_spec_with_quorums_of_a_set():
+    model = bare(ROOT / "specs/logless_reconfiguration.accord").model
+    walks = Walks(model, sizes.first(model), Templates(model).literals, 0)
+    assert len(walks.states(5, Deadline(None))) > 5
+    assert not walks.broken
+
+
+@pytest.mark.ci
+def test_clauses_about_lists_of_records_compile():
+    one = bare(ROOT / "tests/infer/lists/retries.accord")
+    search = refinement_of(Templates(one.model), sizes.first(one.model), 0, Deadline(None), print)
+    search.search(10.0)
+    printed = declarations(one.model, search.hints)
+    assert printed
+    assert len(extended(one, printed).model.properties) == len(one.model.properties) + len(printed)

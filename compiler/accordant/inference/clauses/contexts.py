@@ -39,10 +39,14 @@ from accordant.model.term import (
     conjunction,
     conjuncts,
     exists,
+    subterms,
 )
 
 _RECORD, LITERAL = 3, 2
 """The cost of a record and of a plain literal. A further variable or an equated pair costs 1."""
+
+_NEVER = 32
+"""The cost of a literal that no clause has: negated, `xs[i] = v` no longer guards `v` in a spec."""
 
 _PARTS = 3
 """The most records and further variables of a context, together. With so many, a context that has
@@ -285,6 +289,7 @@ class Context:
                 witness *= not _is_option_test(template.formula)
                 # As a premise it is a second record, which is more general in a context of two.
                 premise = 2 * (not is_member) + bool(hidden) + 6 * stored
+                premise += _NEVER * (bool(hidden) and reads_element(template.formula))
                 yield Atom(template, places, (cost + witness, cost + premise), record)
 
     def _arguments(self, record: Record) -> Iterator[tuple[int | None, ...]]:
@@ -298,6 +303,11 @@ class Context:
             pairs = zip(fitting, record.variables, strict=True)
             rows = product(*([*some, *[None] * (v.sort in roles)] for some, v in pairs))
             yield from islice((r for r in rows if any(i and i >= count for i in r)), _INSTANCES)
+
+
+def reads_element(formula: Term) -> bool:
+    """Whether a formula indexes a list."""
+    return any(isinstance(part, Operation) and part.operator == "at" for part in subterms(formula))
 
 
 def _hides_only_values(difference: Record, row: Sequence[int | None]) -> bool:

@@ -11,7 +11,7 @@ from functools import partial
 from itertools import count, product
 
 from accordant.inference.atoms.atom import occurrences
-from accordant.inference.clauses.contexts import Context
+from accordant.inference.clauses.contexts import Context, reads_element
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.candidate import GUARDED, Candidate
 from accordant.inference.numeric.frames import variable
@@ -27,7 +27,6 @@ from accordant.model.term import (
     AtMost,
     Equal,
     Not,
-    Operation,
     Quantified,
     Term,
     Var,
@@ -37,7 +36,6 @@ from accordant.model.term import (
     exists,
     free_variables,
     negation,
-    subterms,
     symbols_of,
 )
 
@@ -79,7 +77,7 @@ class Forms:
         part, model = parts[place], self._templates.model
         is_literal, times = place >= len(self._context.guard), Counter[Var]()
         times.update(v for one in parts for v in occurrences(one) if v in free_variables(one))
-        if any(isinstance(t, Operation) and t.operator == "at" for t in subterms(part)):
+        if reads_element(part):
             return  # an index must stay in the range of its own list
         match part if is_literal else None:
             case Equal(left=left, right=right) if left.sort == INT:
@@ -111,7 +109,10 @@ class Forms:
     def _lemma(self, parts: Sequence[Term]) -> Lemma | None:
         literals = [part for part in parts[len(self._context.guard) :] if part != TRUE]
         parts = [part for part in dict.fromkeys(parts) if part != TRUE]
-        then = [*filter(_is_absence, literals)] or literals[-1:] or parts[-1:]
+        rows = [part for part in parts if isinstance(part, Apply)]  # these guard even if negated
+        then = [*filter(_is_absence, literals)] or literals[-1:] or [*rows[-1:]]
+        if not then:
+            return None
         given = tuple(part for part in parts if part not in then)
         lemma = Candidate(given, disjunction(map(negation, then)), GUARDED).lemma
         return lemma if self._templates.can_state(lemma) else None

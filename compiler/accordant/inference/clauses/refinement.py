@@ -67,7 +67,9 @@ def sends_tagged_sets(model: Model) -> bool:
     Small instances of it have too many such sets for the IC3-style search to sample well.
     """
     columns = (declaration.member.arguments for declaration in model.sorts_of(SetSort))
-    tagged = any(len(sorts) > 2 and not model.counters.keys().isdisjoint(sorts) for sorts in columns)
+    tagged = any(
+        len(sorts) > 2 and not model.counters.keys().isdisjoint(sorts) for sorts in columns
+    )
     return tagged and not model.quorums
 
 

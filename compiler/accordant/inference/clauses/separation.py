@@ -159,7 +159,8 @@ class _Search:
         """For each cost, the atoms that cost no more if they are false, and if they are true."""
         masks = [[0, 0] for _ in range(COSTS.stop)]
         for (number, atom), truth in product(enumerate(self.context.atoms), (False, True)):
-            masks[atom.costs[truth]][truth] |= 1 << number
+            if atom.costs[truth] < len(masks):
+                masks[atom.costs[truth]][truth] |= 1 << number
         return [*accumulate(masks, lambda less, more: [*map(or_, less, more)])]
 
     @cached_property

@@ -27,7 +27,17 @@ from accordant.inference.sampling.sets import set_content
 from accordant.inference.shapes import cases_of, has_variant
 from accordant.model.sorts import IntegerSort, ListSort, OpaqueSort, SetSort
 from accordant.model.system import Action, Crashed, Forged, Model, Requested, Ticked, TimedOut
-from accordant.model.term import INT, TRUE, Quantified, Sort, Term, Var, free_variables, subterms
+from accordant.model.term import (
+    INT,
+    Quantified,
+    Sort,
+    Term,
+    Var,
+    conjunction,
+    conjuncts,
+    free_variables,
+    subterms,
+)
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import small_sets
 from accordant.modelcheck.scope import Scope, carriers, quorum_sets
@@ -74,8 +84,9 @@ class Walks:
     ) -> None:
         self._sent_sets = {action.name: [*_sent_sets(model, action)] for action in model.actions}
         self.broken: set[str] = set()
-        actions = (structs.replace(a, guard=a.enabling, sets=TRUE) for a in model.actions)
-        model = structs.replace(model, actions=tuple(actions)) if model.sorts_of(SetSort) else model
+        if any(self._sent_sets.values()):
+            actions = (_with_any_sets(model, action) for action in model.actions)
+            model = structs.replace(model, actions=tuple(actions))
         self._model, self._machine, self._literals = model, machine(model), literals
         self._chance = random.Random(seed)
         self._inputs = {a.name: _inputs(a, computed_sorts(model)) for a in model.actions}
@@ -264,13 +275,26 @@ def _inputs(action: Action, computed: Collection[Sort]) -> list[Var]:
     return [v for v in found if v.sort in computed]
 
 
+def _needed_sets(model: Model, formula: Term) -> list[Quantified]:
+    """Return the parts of a formula that ask for a set to send, and not for a quorum."""
+    sorts = {declaration.sort for declaration in model.sorts_of(SetSort)}
+    binders = (part for part in subterms(formula) if isinstance(part, Quantified))
+    return [one for one in binders if one.kind == "exists" and one.variables[0].sort in sorts]
+
+
+def _with_any_sets(model: Model, action: Action) -> Action:
+    """Return an action that does not wait for the sets that it sends to be in the instance."""
+    kept = conjunction(part for part in conjuncts(action.sets) if not _needed_sets(model, part))
+    return structs.replace(action, guard=conjunction((action.enabling, kept)), sets=kept)
+
+
 def _sent_sets(model: Model, action: Action) -> Iterator[tuple[Sort, int, Query]]:
     """Yield for each set that a step sends its sort, the width of its elements, and these.
 
     In a loop there is a set for each value of the loop's variables, which follow the element.
     """
-    for needed in subterms(action.sets):
-        if isinstance(needed, Quantified) and (content := set_content(needed)) is not None:
+    for needed in _needed_sets(model, action.sets):
+        if (content := set_content(needed)) is not None:
             _, element, holds = content
             loop = sorted(free_variables(needed) - {*action.parameters}, key=repr)
             query = Query(model, (*element, *loop), holds, action.parameters)
