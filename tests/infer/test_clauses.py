@@ -54,6 +54,11 @@ def test_a_bundled_spec_is_proved_from_safety_alone(name):
     assert_proved(bare(ROOT / f"specs/{name}.accord"))
 
 
+@pytest.mark.slow
+def test_causal_broadcast_is_proved_after_the_other_search_has_had_its_time():
+    assert_proved(bare(ROOT / "specs/causal_broadcast.accord"))
+
+
 def test_a_merge_that_revives_removed_elements_is_not_proved():
     found = infer(
         compiled("or_set_vectors", " where d.number > clock[d.origin]", " where true").model
