@@ -59,7 +59,7 @@ from accordant.prove.triggers import noticed
 _PATTERNS: Final = 16
 """The most alternative triggers of one clause."""
 
-_DEPTH: Final = 26.0
+_DEPTH, _SHALLOW = 26.0, 15.0
 """The most generations of terms, each of which comes from instances with earlier ones."""
 
 _SPLITS: Final = 3
@@ -81,12 +81,16 @@ class Reach(IntEnum):
 
 
 class Tactic(NamedTuple):
-    """How to try. `budget` counts the solver's steps, for each case if the goal is `split`."""
+    """How to try. `budget` counts the solver's steps, for each case if the goal is `split`.
+
+    `shallow`: with fewer generations of terms, for hypotheses whose witnesses feed each other.
+    """
 
     budget: int
     reach: Reach = Reach.NORMAL
     seed: int = 0
     split: bool = False
+    shallow: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -297,7 +301,8 @@ class Direct:
         if len(quorums) > 1 or (quorums and reach == Reach.NARROW):
             choices.append([*map(_given, quorums)])
         if reach < Reach.WIDE:  # few proofs need the lists of nodes that are not mentioned
-            assumed += (r for r in reads if r.symbol.mutable and r.sort in self._encoder.lists)
+            stored = (r for r in reads if r.symbol.mutable and len(r.arguments) == 1)
+            assumed += (read for read in stored if read.sort in self._encoder.lists)
         for choice in product(*choices):
             yield tuple(dict.fromkeys((*assumed, *choice)))
 
@@ -305,7 +310,8 @@ class Direct:
 def _solver(tactic: Tactic, seconds: float) -> Any:
     solver = z3.SimpleSolver(ctx=z3.Context())
     solver.set(timeout=max(1, int(seconds * 1000)), rlimit=tactic.budget, random_seed=tactic.seed)
-    solver.set("auto_config", False, "mbqi", False, "arith.solver", 2, "qi.lazy_threshold", _DEPTH)
+    solver.set("auto_config", False, "mbqi", False, "arith.solver", 2)
+    solver.set("qi.lazy_threshold", _SHALLOW if tactic.shallow else _DEPTH)
     return solver
 
 

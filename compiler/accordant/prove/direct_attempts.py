@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from itertools import product
 from typing import Final
 
-from accordant.model.term import Quantified, subterms
+from accordant.model.term import Quantified, Term, subterms, symbols_of
 from accordant.prove.direct import Direct, Reach, Tactic
 from accordant.prove.obligations import Hypothesis, Task, total_digest
 from accordant.prove.theory import Theory
@@ -56,13 +56,16 @@ class DirectProver:
         self, task: Task, every: list[Hypothesis], effort: str, near: Sequence[frozenset[str]]
     ) -> Iterator[tuple[Sequence[Hypothesis], Tactic]]:
         light = [h for h in every if h.digest not in self._heavy or h.name == task.obligation.name]
-        seed, reaches = self._seed, (Reach.NARROW, Reach.NORMAL)
+        assert task.question is not None
+        goal, seed, reaches = task.question.goal, self._seed, (Reach.NARROW, Reach.NORMAL)
         if not effort.startswith("on to"):
             for core, reach in product(near, reaches):
                 yield [h for h in every if h.digest in core], Tactic(4 * _BUDGET, reach, seed)
             if len(light) < len(every):
                 yield light, Tactic(_BUDGET, Reach.NARROW, seed)
             yield from ((every, Tactic(4 * _BUDGET, reach, seed)) for reach in reaches)
+            close = [h for h in every if is_close(h.source or h.formula, goal)]
+            yield close, Tactic(4 * _BUDGET, Reach.NARROW, seed, shallow=True)
             yield light, Tactic(_BUDGET, Reach.WIDE, seed)
         chance = random.Random(seed)
         for round_ in {"glance": (), "on to long": (1, 2), "long": (0, 1, 2)}.get(effort, (0,)):
@@ -73,6 +76,12 @@ class DirectProver:
                 some = [h for h in every if h in light or chance.random() < 0.75]
                 yield some, Tactic(budget, reaches[number % 2], seed, split=True)
             yield every, Tactic(budget, Reach.WIDE, seed)
+
+
+def is_close(hypothesis: Term, goal: Term) -> bool:
+    """Whether a hypothesis mentions no messages or tallies other than those of a goal."""
+    others = symbols_of(hypothesis) - symbols_of(goal)
+    return not any(s.is_history or (s.holder and len(s.arguments) > 1) for s in others)
 
 
 def _has_witness(hypothesis: Hypothesis) -> bool:

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
 from accordant.finite.sweeps import ghosts
 from accordant.inference.numeric.classes import RESULT, Classes
 from accordant.inference.printing.names import snake
@@ -56,7 +58,8 @@ class Records:
     def __init__(self, notions: Notions) -> None:
         self._notions, self._model = notions, notions.model
         self.node = notions.shape.node
-        self._classes = Classes(self._model) if notions.epochs == INT else None
+        steps = replace(self._model, initial=())  # where unrelated columns have equal names
+        self._classes = Classes(steps) if notions.epochs == INT else None
         self._columns: dict[Term, tuple[Symbol, int]] = {}
         self.stored = tuple(read(s, self.node) for s in variables_of(self._model, notions.role))
         self.tests = (*self.flags(self.stored), *self._comparisons())

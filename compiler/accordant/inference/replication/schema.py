@@ -290,7 +290,7 @@ class Schema:
                 yield _one("is_from_a_message", 2, vote)
         if is_led:
             past = notions.blocking(lambda m: notions.at_most(epoch, read(self._shape.epoch, m)))
-            yield _one("has_a_quorum", 2, past)
+            yield _one("has_a_quorum", 1 if records.owners() else 2, past)  # else votes say more
             for vote in self._votes(voter := notions.variable("m", notions.role), node, epoch):
                 cases = (vote, disjunction((equal(voter, node), vote)))
                 chain = (notions.blocking(partial(_about, case, voter)) for case in cases)

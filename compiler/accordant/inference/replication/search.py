@@ -32,6 +32,7 @@ from accordant.model.tags import padding_invariants
 from accordant.model.term import Symbol, Term, symbols_of
 from accordant.modelcheck.scope import Scope
 from accordant.prove.direct import Direct, Reach, Tactic
+from accordant.prove.direct_attempts import is_close
 from accordant.prove.obligations import Question
 
 _PROBES = 25
@@ -202,7 +203,7 @@ class _Search:
 
         If that fails, least work is lost. And later layers find what they need among the claims.
         """
-        for claim in sorted(self._needed()[::-1], key=lambda claim: claim.layer):
+        for claim in sorted(self._needed(), key=lambda claim: -claim.layer)[::-1]:
             for question in self._questions_of(claim):
                 if not self._is_done(question):
                     return claim, question
@@ -243,10 +244,14 @@ class _Search:
         for some in dict.fromkeys(choices):
             yield [*light, *some], Tactic(_THOROUGH, reach)
             if self._prover.steps >= _THOROUGH:
+                close = (
+                    c for c in (*light, *some) if c.formula and is_close(c.formula, question.goal)
+                )
+                yield [*close], Tactic(_THOROUGH, reach, shallow=True)
                 yield [*light, *some], Tactic(_THOROUGH, reach, split=True)
         if self._prover.steps >= _THOROUGH:  # it may have drowned in witnesses
             for seed in range(1, _PARTS + 1):
-                some = [c for c in (*light, *likely) if c == claim or self._is_drawn(c)]
+                some = [c for c in (*light, *heavy) if c == claim or self._is_drawn(c)]
                 yield some, Tactic(_THOROUGH, reach, seed, split=True)
         if layer == MATCHING and isinstance(claim, Candidate) and not claim.about:
             # A bound on a node's variable may hold because entries are committed.
@@ -257,7 +262,9 @@ class _Search:
         yield light, Tactic(_QUICK, Reach.WIDE)
 
     def _is_drawn(self, claim: _Claim) -> bool:
-        return isinstance(claim, Candidate) and (claim.is_light or self._chance.random() < 0.7)
+        if not isinstance(claim, Candidate):
+            return False
+        return claim.is_light or self._chance.random() < (0.8 if claim.rank < 2 else 0.4)
 
     def _relevant(self, question: Question) -> Iterator[Candidate]:
         """Yield the candidates about the relations of which an obligation can have rows."""
