@@ -59,7 +59,7 @@ from accordant.prove.triggers import noticed
 _PATTERNS: Final = 16
 """The most alternative triggers of one clause."""
 
-_DEPTH, _SHALLOW = 26.0, 15.0
+_DEPTH: Final = 26.0
 """The most generations of terms, each of which comes from instances with earlier ones."""
 
 _SPLITS: Final = 3
@@ -81,16 +81,12 @@ class Reach(IntEnum):
 
 
 class Tactic(NamedTuple):
-    """How to try. `budget` counts the solver's steps, for each case if the goal is `split`.
-
-    `shallow`: with fewer generations of terms, for hypotheses whose witnesses feed each other.
-    """
+    """How to try. `budget` counts the solver's steps, for each case if the goal is `split`."""
 
     budget: int
     reach: Reach = Reach.NORMAL
     seed: int = 0
     split: bool = False
-    shallow: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +96,8 @@ class _Prepared:
     formula: Any
     symbols: frozenset[Symbol]
     closed: frozenset[Term]
-    lengths: frozenset[Term]
+    positions: frozenset[Term]
+    """The closed lengths and indexes of any lists."""
 
 
 class Direct:
@@ -113,7 +110,8 @@ class Direct:
         self._roles = {d.sort for d in sorts if isinstance(d, RoleSort)}
         self._quorums = {d.sort for d in sorts if isinstance(d, QuorumSort)}
         self._orders = {s for d in self._encoder.orders.values() for s in (d.less, d.zero, d.next)}
-        finite = (TRUE, FALSE, *(member for some in members.values() for member in some))
+        finite: list[Term] = [TRUE, FALSE]
+        finite += (member for some in members.values() for member in some)
         self._laws = [*self._encoder.laws(), *(Clause((noticed(term),)) for term in finite)]
         self._clauses: dict[Term, list[Clause]] = {}
         self._prepared: dict[tuple[object, Reach], _Prepared] = {}
@@ -131,9 +129,9 @@ class Direct:
         reach = tactic.reach
         own = [self._prepare(formula, reach) for formula in self._formulas[question]]
         goal = [own[-1], *self._definitions(own[-1:], reach)]
-        ends = [term for one in goal for term in one.lengths]
+        ends = [term for one in goal for term in one.positions]
         if any(term.sort == INT for one in goal for term in one.closed):
-            ends.clear()  # else the goal is about lengths alone, and these are its positions
+            ends.clear()  # they are noticed only if the goal reads no node's list
         own.append(self._prepare(None, reach))
         own += self._definitions(own, reach)
         orders = {label for label, formula in given.items() if self._is_about_order(formula)}
@@ -208,13 +206,15 @@ class Direct:
                 clauses = self._clauses[subject]
             clauses = [one for clause in clauses for one in _with_shifted(_solved(clause), reach)]
             terms = {t for c in clauses for literal in c.literals for t in subterms(literal)}
+            positions = [*filter(_is_length, terms)]
+            positions += (children(term)[1] for term in terms if is_element(term))
             self._prepared[subject, reach] = _Prepared(
                 z3.And([self._translated(c, reach) for c in clauses], self._translator.context),
                 frozenset(term.symbol for term in terms if isinstance(term, Apply)),
                 frozenset(
                     t for term in terms for t in self._noticed(term, reach) if not bound_in(t)
                 ),
-                frozenset(t for t in terms if _is_length(t) and not bound_in(t)),
+                frozenset(t for t in positions if not bound_in(t)),
             )
         return self._prepared[subject, reach]
 
@@ -294,7 +294,10 @@ class Direct:
                     found.append(noticed(variable))
             else:
                 found = [r for r in own if r.symbol.mutable and r.sort != BOOL and r.arguments[1:]]
-                found.append(noticed(variable))
+                if found and reach == Reach.NARROW:  # only the entries that are read anyway
+                    assumed.append(noticed(variable))
+                else:
+                    found.append(noticed(variable))
             choices.append(found)
         # Any two quorums meet; but if both are witnesses, there is no end of them.
         quorums = [v for v in variables if v not in covered and v.sort in self._quorums]
@@ -311,7 +314,7 @@ def _solver(tactic: Tactic, seconds: float) -> Any:
     solver = z3.SimpleSolver(ctx=z3.Context())
     solver.set(timeout=max(1, int(seconds * 1000)), rlimit=tactic.budget, random_seed=tactic.seed)
     solver.set("auto_config", False, "mbqi", False, "arith.solver", 2)
-    solver.set("qi.lazy_threshold", _SHALLOW if tactic.shallow else _DEPTH)
+    solver.set("qi.lazy_threshold", _DEPTH)
     return solver
 
 

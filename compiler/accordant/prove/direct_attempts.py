@@ -65,7 +65,7 @@ class DirectProver:
                 yield light, Tactic(_BUDGET, Reach.NARROW, seed)
             yield from ((every, Tactic(4 * _BUDGET, reach, seed)) for reach in reaches)
             close = [h for h in every if is_close(h.source or h.formula, goal)]
-            yield close, Tactic(4 * _BUDGET, Reach.NARROW, seed, shallow=True)
+            yield close, Tactic(4 * _BUDGET, Reach.NARROW, seed)
             yield light, Tactic(_BUDGET, Reach.WIDE, seed)
         chance = random.Random(seed)
         for round_ in {"glance": (), "on to long": (1, 2), "long": (0, 1, 2)}.get(effort, (0,)):

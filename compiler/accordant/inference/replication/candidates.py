@@ -127,7 +127,8 @@ class _Sheet:
         return self._machine.compile(self._notions.expanded(formula), self._record.variables)
 
     def _trial(self, formula: Term) -> _Trial:
-        variables, body = ((), formula)
+        variables: Sequence[Var] = ()
+        body = formula
         if isinstance(formula, Quantified) and formula.kind == "forall":
             variables, body = formula.variables, formula.body
         applies = self._compile(exists(variables, body.left)) if isinstance(body, Implies) else None
@@ -154,7 +155,7 @@ class _Sheet:
         """Test what is still open on some rows of a state."""
         rows = [*self._rows(state)]
         for row in chance.sample(rows, min(len(rows), _ROWS * len(self._record.rows or "12"))):
-            true = sum(1 << i for i, holds in enumerate(self._literals) if holds(state, *row))
+            true = sum(bool(holds(state, *row)) << i for i, holds in enumerate(self._literals))
             if true not in self._satisfied:
                 needs = enumerate(self._needs)
                 self._satisfied[true] = sum(1 << i for i, need in needs if need & true == need)
@@ -200,8 +201,8 @@ class _Sheet:
             mask = trial.valid & (trial.useful if len(self._record.rows) < 2 else -1)
             extents: dict[int, int] = {}
             guards = [i for i in range(mask.bit_length()) if mask >> i & 1]
-            for guard in sorted(guards, key=lambda i: not self._is_plain(self.guards[i])):
-                extents.setdefault(self._extent(guard), guard)
+            for number in sorted(guards, key=lambda i: not self._is_plain(self.guards[i])):
+                extents.setdefault(self._extent(number), number)
             for extent in sorted(extents, key=lambda extent: -extent.bit_count()):
                 stronger = [one for other, one in found if other & extent == extent]
                 guard = self.guards[extents[extent]]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from functools import partial
 
 from accordant.inference.declaration import Declaration
 from accordant.inference.printing.declare import folded
@@ -15,6 +16,10 @@ from accordant.model.layout import leaves
 from accordant.model.term import Quantified, Sort, Symbol, Term, Var, symbols_of
 
 _RESERVED = frozenset(("self", "zero", "size", "total", "len", "old", "now", "min", "max", "sum"))
+
+
+def _call(name: str, arguments: Sequence[str], yes: bool) -> str:
+    return f"{'not ' * (not yes)}{name}({', '.join(arguments)})"
 
 
 class Printer(Phrases):
@@ -41,10 +46,9 @@ class Printer(Phrases):
         self._atoms[notions.copies] = lambda row, yes: (
             f"{'not ' * (not yes)}{notions.had.name}({row[0]}, {row[1]}, {row[2]}[{row[3]}])"
         )
-        for symbol in (notions.acknowledged, notions.may_commit):
-            self._atoms[symbol] = lambda row, yes, name=symbol.name: (
-                f"{'not ' * (not yes)}{name}({', '.join(row)})"
-            )
+        self._atoms |= {
+            s: partial(_call, s.name) for s in (notions.acknowledged, notions.may_commit)
+        }
 
     def declarations(
         self, lemmas: Sequence[Candidate], uses: Sequence[tuple[Candidate, Candidate | str, str]]

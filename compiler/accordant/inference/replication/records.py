@@ -125,7 +125,7 @@ class Records:
         node, other = self.node, self._notions.variable("r", self.node.sort)
         noted = [read(s, node, other) for s in variables_of(self._model, node.sort, node.sort)]
         members = tuple(term for term in noted if term.sort == BOOL and not term.symbol.unique)
-        own = (other, *(term for term in noted if term.sort != BOOL))
+        own: tuple[Term, ...] = (other, *(term for term in noted if term.sort != BOOL))
         conditions = (*self._conditions, negation(equal(other, node)), *self.flags(own))
         return Record("tally", (node, other), (), own, node, other, conditions, members)
 

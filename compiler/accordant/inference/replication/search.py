@@ -189,7 +189,8 @@ class _Search:
 
     def _needed(self) -> list[_Claim]:
         """Return the wanted claims that are left, then those that their proofs use, and so on."""
-        order = [claim for claim in (*self._wanted, *self._hoped) if not claim.dropped]
+        roots: list[_Claim] = [*self._wanted, *self._hoped]
+        order = [claim for claim in roots if not claim.dropped]
         reached = {*order}
         for claim in order:
             for other in self._uses(claim):
@@ -247,12 +248,12 @@ class _Search:
                 close = (
                     c for c in (*light, *some) if c.formula and is_close(c.formula, question.goal)
                 )
-                yield [*close], Tactic(_THOROUGH, reach, shallow=True)
+                yield [*close], Tactic(_THOROUGH, reach)
                 yield [*light, *some], Tactic(_THOROUGH, reach, split=True)
         if self._prover.steps >= _THOROUGH:  # it may have drowned in witnesses
             for seed in range(1, _PARTS + 1):
-                some = [c for c in (*light, *heavy) if c == claim or self._is_drawn(c)]
-                yield some, Tactic(_THOROUGH, reach, seed, split=True)
+                drawn = [c for c in (*light, *heavy) if c == claim or self._is_drawn(c)]
+                yield drawn, Tactic(_THOROUGH, reach, seed, split=True)
         if layer == MATCHING and isinstance(claim, Candidate) and not claim.about:
             # A bound on a node's variable may hold because entries are committed.
             yield [*needed, *light], Tactic(_THOROUGH)

@@ -45,7 +45,7 @@ class Executions(Walks):
         if not self._starts:
             return []
         start = self._chance.choice(self._chance.choice(self._starts))
-        return [start, *self._walk(start)]
+        return [start, *self._steps(start)]
 
     def explore(self, cell: Callable[[Structure], Hashable], deadline: Deadline) -> list[Structure]:
         """Return one state for each `cell` that is reached; None is no cell. Raises `OutOfTime`.
@@ -58,7 +58,7 @@ class Executions(Walks):
             deadline.check()
             own = found[number % len(found)]
             start = own[max(chance.randrange(len(own)) for _ in range(chance.choice((1, 2))))]
-            for state in islice(self._walk(start), _BURST):
+            for state in islice(self._steps(start), _BURST):
                 if (key := cell(state)) is None:
                     break
                 if key not in seen:
@@ -76,7 +76,7 @@ class Executions(Walks):
             return chance.choice((0.1, 0.2, 0.4))
         return chance.choice((0.3, 0.6, 1.2))
 
-    def _walk(self, state: Structure) -> Iterator[Structure]:
+    def _steps(self, state: Structure) -> Iterator[Structure]:
         chance, actions = self._chance, self._model.actions
         taken: set[tuple[Value, ...]] = set()
         left, away = chance.choice(_STEPS), None
