@@ -20,7 +20,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from statistics import fmean, geometric_mean
 from tempfile import TemporaryDirectory
@@ -37,7 +37,7 @@ from benchmarks.checking import ROOT, source_tree
 from benchmarks.proofless import without_proof
 
 _RUN = """
-import gc, json, os, sys
+import dataclasses, gc, json, os, sys
 from accordant.diagnostics import Source
 from accordant.infer.find import Options
 from accordant.infer.rivals import find_with_rivals
@@ -46,6 +46,7 @@ from benchmarks.infer import compile_source, verdict
 gc.set_threshold(200_000)  # as the command does
 path, text, seconds, seed, jobs, check = json.load(sys.stdin)
 one = compile_source(Source(path, text))
+one = dataclasses.replace(one, model=getattr(one.model, "with_marks", one.model))
 start = sum(os.times()[:4])
 found = find_with_rivals(one.model, Options(seconds, seed, jobs), jobs - 1)
 end = sum(os.times()[:4])
@@ -98,15 +99,19 @@ class Tree:
 
 
 def bare(path: Path, keep_ghosts: bool = False) -> Compiled:
-    """Return a spec without its invariants, facts and proof-only ghosts."""
-    return compile_source(without_proof(load(path), keep_ghosts))
+    """Return a spec without its invariants, facts and proof-only ghosts.
+
+    As for `accordant infer`, its linearization points are among its properties.
+    """
+    one = compile_source(without_proof(load(path), keep_ghosts))
+    return replace(one, model=one.model.with_marks)
 
 
 def verdict(one: Compiled, found: Found) -> str:
     """Return what the ordinary verifier says, or what is in the way."""
     if not found.complete:
         return f"not proved: {found.reason}" + (f" ({found.broken})" if found.broken else "")
-    options = VerifyOptions(search=False, instances=False)
+    options = VerifyOptions(search=False, instances=False, objects=False)
     report = verify(extended(one, found.invariants).model, options)
     proved = all(result.status == "proved" for result in report.properties)
     return "proved" if proved else "not proved again"
