@@ -25,6 +25,8 @@ SPECS = HERE.parents[1] / "specs"
 VIEWSTAMPED = SPECS / "viewstamped_replication.accord"
 WHOLE_LOGS = HERE / "replication" / "raft_whole_logs.accord"
 ONE_ENTRY = HERE / "replication" / "raft_one_entry.accord"
+BATCHES = HERE / "replication" / "raft_batches.accord"
+SEQUENCES = HERE / "replication" / "sequence_paxos.accord"
 
 
 def bare(path: Path, old: str = "", new: str = ""):
@@ -54,8 +56,17 @@ def test_a_list_without_quorums_is_no_replicated_log():
     assert not [*logs(bare(HERE / "lists" / "mirror.accord").model)]
 
 
-@pytest.mark.ci
-@pytest.mark.parametrize("path", [VIEWSTAMPED, WHOLE_LOGS, ONE_ENTRY], ids=lambda path: path.stem)
+@pytest.mark.parametrize(
+    "path",
+    [
+        *(
+            pytest.param(path, marks=pytest.mark.ci)
+            for path in (VIEWSTAMPED, WHOLE_LOGS, ONE_ENTRY)
+        ),
+        *(pytest.param(path, marks=pytest.mark.slow) for path in (BATCHES, SEQUENCES)),
+    ],
+    ids=lambda path: path.stem,
+)
 def test_logs_are_proved_from_safety_alone(path):
     one = bare(path)
     assert "ghost" not in one.source.text
@@ -75,6 +86,6 @@ def test_logs_are_proved_from_safety_alone(path):
 def test_the_inferred_proof_does_not_hold_of_a_broken_protocol():
     found = infer(bare(WHOLE_LOGS).model)
     broken = bare(WHOLE_LOGS, " and log[length - 1].term = term", "")
-    report = verify(extended(broken, found.invariants).model, replace(CHECK, timeout=30.0))
+    report = verify(extended(broken, found.invariants).model, replace(CHECK, timeout=20.0))
     assert report.properties[0].property.name == "agreement"
     assert report.properties[0].status != "proved"

@@ -251,6 +251,10 @@ class _Search:
                 yield [*close], Tactic(_THOROUGH, reach)
                 yield [*light, *some], Tactic(_THOROUGH, reach, split=True)
         if self._prover.steps >= _THOROUGH:  # it may have drowned in witnesses
+            if layer == COMMITMENT:  # the election and the votes have done their part by now
+                few = [c for c in light if c == claim or _is_about_logs(c)]
+                for one in [c for c in likely if c.layer == layer and c.about][:_PARTS]:
+                    yield [*few, one], Tactic(3 * _THOROUGH, reach)
             for seed in range(1, _PARTS + 1):
                 drawn = [c for c in (*light, *heavy) if c == claim or self._is_drawn(c)]
                 yield drawn, Tactic(_THOROUGH, reach, seed, split=True)
@@ -353,6 +357,13 @@ class _Search:
             tuple(claim.name for claim in self._wanted if claim not in found),
             frozenset(name for c in found for q in self._questions[c] for name in self._used[q]),
         )
+
+
+def _is_about_logs(claim: _Claim) -> bool:
+    """Whether a claim is a lemma without witnesses, or says which entries something has."""
+    if not isinstance(claim, Candidate):
+        return False
+    return claim.is_light or (claim.layer == MATCHING and claim.rank < 2)
 
 
 def _is_derivation(question: Question) -> bool:
