@@ -18,7 +18,7 @@ from accordant.finite.successors import machine
 from accordant.inference.clauses.cause import Cause
 from accordant.inference.clauses.separation import COSTS, Separation
 from accordant.inference.lemma import Lemma
-from accordant.inference.numeric.houdini import Houdini, lemmas_among
+from accordant.inference.numeric.houdini import Houdini
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.numeric.walks import Walks
 from accordant.inference.search.argument import price
@@ -139,7 +139,8 @@ class Refinement(Houdini):
             # Beyond the first instance, a proof takes less time than finding that there is no CTI.
             while not prove(_STRATEGIES[:number]):
                 self._pause.check()
-                given = self._pool if action else lemmas_among(self._pool)
+                # The pool lacks a lemma that says the same as a property.
+                given = self._pool if action else self._assumable(self.hints)
                 if (cause := instance.cti(claim, action, given)) is None:
                     break
                 if not self._exclude(cause):

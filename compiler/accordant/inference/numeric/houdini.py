@@ -215,7 +215,7 @@ class Houdini(Ledger):
         still = Transition(None, (), self._work.members)
         goal = still.task(task.obligation, still.before(self._encode(claim)[0]))
         goal = replace(goal, inductive=True, digest=f"{task.digest} derived")
-        if not self._search(goal, lemmas_among(needed), lemmas_among(self._pool)):
+        if not self._search(goal, _lemmas(needed), _lemmas(self._pool)):
             return False
         self._derived[task.digest] = goal
         self._adopt(task, goal)
@@ -230,7 +230,7 @@ class Houdini(Ledger):
         goal = self._derived.get(task.digest)
         if goal is None:
             return self._prove(task, given, [self._strategies[task.digest]])
-        proved = self._prove_again(goal, lemmas_among(given))
+        proved = self._prove_again(goal, _lemmas(given))
         if proved:
             self._adopt(task, goal)
         return proved
@@ -320,6 +320,5 @@ def _is_equality(claim: Claim) -> bool:
     return isinstance(claim, Lemma) and isinstance(claim.parts[-1].word.term, Equal)
 
 
-def lemmas_among(claims: Iterable[Claim]) -> list[Claim]:
-    """Return the claims that are not the spec's own."""
+def _lemmas(claims: Iterable[Claim]) -> list[Claim]:
     return [claim for claim in claims if isinstance(claim, Lemma)]
