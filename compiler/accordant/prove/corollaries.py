@@ -39,7 +39,7 @@ class Corollaries:
 
         With histories that is the usual case, and its proof across a step is often out of reach.
         """
-        model, found = self._work.model, {}
+        model, found = self._work.model, dict[Task, Answer]()
         invariants = {p.name for p in model.properties if p.kind == "invariant"}
         premises = tuple(p for p in self._work.properties if p.name in invariants - self._derived)
         names = dict.fromkeys(task.obligation.name for task in tasks if has_histories(model))

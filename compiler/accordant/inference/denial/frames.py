@@ -119,8 +119,9 @@ class Frame:
     def _applied(self, part: Record, symbol: Symbol, pool: Sequence[Term]) -> Iterator[Apply]:
         """Yield a symbol at the node of a record, if it is a node's, and at terms of the pool."""
         choices = [[term for term in pool if term.sort == sort] for sort in symbol.arguments]
-        if symbol.holder:
-            choices[0] = [v for v in part.variables[: part.held] if v.sort == symbol.arguments[0]]
+        if symbol.holder:  # a sender's constants are what they were when it sent a message
+            nodes = part.variables[: part.held or not symbol.mutable]
+            choices[0] = [v for v in nodes if v.sort == symbol.arguments[0]]
         if symbol.holder:  # a node's entry for another: one who has written to it, or any
             senders = [
                 p.variables[0] for p in self._parts if p.atom and p.atom.symbol.kind == "sent"
