@@ -2,11 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from itertools import product
 
 from accordant.inference.logs.formulas import OPEN, Family, Formulas, some
-from accordant.inference.logs.shape import content_of, holds
-from accordant.model.term import Apply, Quantified, Var, children, equal, exists, negation
+from accordant.model.term import (
+    FALSE,
+    Apply,
+    Quantified,
+    Term,
+    Var,
+    children,
+    conjunction,
+    equal,
+    exists,
+    negation,
+)
 
 
 def basics(f: Formulas) -> Iterator[Family]:
@@ -66,30 +77,43 @@ def _extent(f: Formulas) -> Iterator[Family]:
         (f.reached(t, i), log.within(j, i)), some(f.had(t, j, any_), any_), (f.positive(j),)
     )
     if log.entries.unique:
-        yield Family((inside,), some(holds(log.entries, (s, i), any_), any_), (f.positive(i),))
-        yield Family((holds(log.entries, (s, i), entry),), inside)
+        yield Family((inside,), some(log.stores(s, i, any_), any_), (f.positive(i),))
+        yield Family((log.stores(s, i, entry),), inside)
     else:
         yield Family((f.positive(Apply(log.entries, (s, i))),), inside)
-    for symbol in (symbol for symbol in log.contents if symbol.unique):
-        content, any_ = content_of(symbol, "c"), content_of(symbol, OPEN)
-        yield Family((holds(symbol, (s, i), content),), inside)
-        yield Family((holds(symbol, (s, i), content),), f.positive(i))
-        yield Family((inside,), some(holds(symbol, (s, i), any_), any_), (f.positive(i),))
+    for part in (part for part in log.contents if part.symbol.unique):
+        content, any_ = part.named("c"), part.named(OPEN)
+        yield Family((part.at(s, i, content),), inside)
+        yield Family((part.at(s, i, content),), f.positive(i))
+        yield Family((inside,), some(part.at(s, i, any_), any_), (f.positive(i),))
 
 
 def _contents(f: Formulas) -> Iterator[Family]:
-    """An epoch and an index determine the rest of an entry."""
+    """An epoch and an index determine the rest of an entry, which somebody has asked for."""
     (s, t, i, _), own = _variables(f), f.log.entry(OPEN, Var("t", f.epochs))
     has, entry = f.stored(s, i, "e")
-    for symbol, created in f.histories.created.items():
-        one, other = content_of(symbol, "c"), content_of(symbol, "d")
+    yield from _requested(f, f.had(t, i, f.log.entry("e")), f.log.entry("e"))
+    for part, created in f.histories.created.items():
+        one, other = part.named("c"), part.named("d")
         wrote = Apply(created, (entry[f.log.stamp], i, *one))
-        yield Family((has, holds(symbol, (s, i), one)), wrote, (f.positive(i),))
-        yield Family((wrote, has), holds(symbol, (s, i), one))
+        yield Family((has, part.at(s, i, one)), wrote, (f.positive(i),))
+        yield Family((wrote, has), part.at(s, i, one))
         wrote = Apply(created, (t, i, *one))
         yield Family((wrote,), some(f.had(t, i, own), own))
+        yield from _requested(f, wrote, one)
         for left, right in zip(one, other, strict=True):
             yield Family((wrote, Apply(created, (t, i, *other))), equal(left, right))
+        for case, symbol in f.histories.created.items():
+            if case.symbol == part.symbol and created.name < symbol.name:
+                yield Family((wrote, Apply(symbol, (t, i, *case.named("d")))), FALSE)
+
+
+def _requested(f: Formulas, premise: Term, values: Sequence[Term]) -> Iterator[Family]:
+    for symbol in (symbol for symbol in f.symbols if symbol.kind == "requested"):
+        columns = [Var(f"{OPEN}{n}", sort) for n, sort in enumerate(symbol.arguments)]
+        for row in product(*([v for v in values if v.sort == x.sort] or [x] for x in columns)):
+            if [*row] != columns:
+                yield Family((premise,), some(Apply(symbol, row), row))
 
 
 def _completeness(f: Formulas) -> Iterator[Family]:
@@ -110,17 +134,16 @@ def _completeness(f: Formulas) -> Iterator[Family]:
 
 
 def _commits(f: Formulas) -> Iterator[Family]:
-    """A committed entry stays so, is in all later leaders' logs, and is the only one."""
+    """A committed entry stays so, and is in all later leaders' logs."""
     if f.histories.committed is None:
         return
     (_, t, i, _), u = _variables(f), Var("u", f.epochs)
-    one, other = f.log.entry("e"), f.log.entry("f")
+    one = f.log.entry("e")
     committed = f.committed(t, i, one)
     yield Family((committed,), f.covered(t, i, one))
     yield Family((committed, f.at_most(t, u)), f.committed(u, i, one))
+    yield Family((committed,), exists((u,), conjunction((f.committed(u, i, one), f.reached(u)))))
     yield Family((committed, f.reached(t)), f.had(t, i, one))
-    for left, right in zip(one, other, strict=True):
-        yield Family((committed, f.committed(u, i, other)), equal(left, right))
 
 
 def recorded(f: Formulas) -> Iterator[Family]:

@@ -13,10 +13,9 @@ from msgspec.structs import replace
 
 from accordant.inference.atoms.quorums import some_quorum
 from accordant.inference.declaration import Declaration
-from accordant.inference.logs.shape import Log, content_of, holds, zero_of
+from accordant.inference.logs.shape import Log, zero_of
 from accordant.inference.printing.formulas import Phrases, Unsayable
 from accordant.inference.printing.histories import history_declaration
-from accordant.inference.printing.names import snake
 from accordant.inference.printing.spec_names import spec_words
 from accordant.model.history import with_history
 from accordant.model.system import Model
@@ -80,14 +79,14 @@ class Histories:
             "During the epoch, the node had the entry that its leader created at the index.",
         )
         self.created = {
-            symbol: self._add(
-                f"created_{snake(symbol.name.partition('.')[2])}",
+            part: self._add(
+                f"created_{part.name}",
                 (epoch, index, *content),
-                of_leader(has_own, holds(symbol, (node, index), content)),
+                of_leader(has_own, part.at(node, index, content)),
                 "The epoch's leader has created an entry with this content.",
             )
-            for symbol in log.contents
-            for content in [content_of(symbol, "c")]
+            for part in log.contents
+            for content in [part.named("c")]
         }
         self.committed = None
         if log.commit is not None:
@@ -131,6 +130,7 @@ class Histories:
         names = chain([name], (f"{name}_{number}" for number in count(2)))
         name, formals = next(name for name in names if name not in self._taken), _free(row)
         self.model, symbol = with_history(self.model, name, formals, body)
+        self._taken.add(name)
         self.bodies[symbol], self._comments[symbol] = (formals, body), comment
         return symbol
 

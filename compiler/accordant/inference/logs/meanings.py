@@ -12,7 +12,6 @@ from itertools import permutations, product
 from accordant.inference.denial.acknowledgements import tallies
 from accordant.inference.logs.formulas import OPEN, Family, Formulas, some
 from accordant.inference.logs.places import Place
-from accordant.inference.logs.shape import content_of
 from accordant.model.forms import replace
 from accordant.model.term import (
     BOOL,
@@ -52,6 +51,8 @@ class Meanings:
     def offer(self) -> None:
         """Offer the lemmas. The epoch of a place is the greatest among its values."""
         f, place = self._f, self._place
+        if place.premises and self._keep(Family(place.premises, FALSE)):
+            return
         indexes = [i for i in place.of(f.indexes) if place.node is None or i != f.end(place.node)]
         for epoch in self._epochs[:1]:
             started = epoch in place.values and place.symbol and self._offer(f.reached(epoch))
@@ -143,11 +144,11 @@ class Meanings:
     def _contents(self, stamp: Term, index: Term) -> Iterator[list[Term]]:
         """Yield for each further map of the log what the place may say of its entry."""
         place = self._place
-        for symbol, created in self._f.histories.created.items():
-            columns = content_of(symbol, f"{OPEN} content")
-            rows = [row for row in self._rows(columns, {}) if row != columns]
+        for part, created in self._f.histories.created.items():
+            columns = part.named(f"{OPEN} content")
+            rows = [row for row in self._rows(columns, {}) if row != columns or not columns]
             found = [some(Apply(created, (stamp, index, *row)), row) for row in rows]
-            if not found and symbol.unique and place.symbol is not None:
+            if not found and part.symbol.unique and place.symbol is not None:
                 cases = (s for s in self._f.symbols if s.declared == place.symbol.declared)
                 if place.node is None and any(columns[0].sort in c.arguments for c in cases):
                     found = [negation(exists(columns, Apply(created, (stamp, index, *columns))))]
@@ -177,16 +178,22 @@ class Meanings:
                 own = f.had(epoch, k, log.entry("e", epoch))
                 self._offer(f.held(node, epoch, k), inside, own)
             if node != place.node or place.symbol is None:
-                current = equal(epoch, f.epoch(node))
-                had = f.had(epoch, k, entry)
-                self._offer(log.has(node, k, entry), inside, had, current, guards=real)
+                had, now = f.had(epoch, k, entry), f.epoch(node)
+                current = equal(epoch, now)
+                keeps = self._offer(log.has(node, k, entry), inside, had, current, guards=real)
+                if keeps and current != TRUE:
+                    self._offer(f.at_most(epoch, now), guards=(f.positive(index),))
         if place.node is None:
             had = f.had(epoch, k, entry)
             self._offer(f.committed(epoch, k, entry), inside, had, guards=real)
 
     def _stored(self, node: Term, index: Term) -> None:
-        """The place is an index in the node's log, up to which that may be committed."""
+        """The place is an index in the node's log, up to which that may be committed, or from which
+        on it has entries of the node's own epoch."""
         f, k = self._f, Var("k", self._f.indexes)
+        if self._place.symbol is None:
+            has, entry = f.stored(node, k, "e")
+            self._offer(equal(entry[self._log.stamp], f.epoch(node)), has, f.at_most(index, k))
         successor, before = f.model.counters.get(f.indexes), Var("before", f.indexes)
         if successor is not None and not self._holds(
             Family(self._place.premises, f.at_most(index, f.end(node)))
@@ -202,17 +209,19 @@ class Meanings:
     def _decided(self, index: Term) -> None:
         """The place says that the entry at an index is committed."""
         f, real = self._f, (self._f.positive(index),)
-        any_ = self._log.entry(OPEN)
+        any_, done = self._log.entry(OPEN), set[object]()
         for epoch in self._stamps:
             self._offer(f.certified(epoch, index), guards=real)
-        for by, stamp in product((*self._stamps, None), (*self._stamps, any_[self._log.stamp])):
+        for by, stamp in product((None, *self._stamps), (*self._stamps, any_[self._log.stamp])):
             for entry in self._entries(stamp):
-                contents = [some or [TRUE] for some in self._contents(stamp, index)]
+                contents = [[*ways, TRUE] for ways in self._contents(stamp, index)]
                 ways = product(
                     [say(by, index, entry) for say in (f.committed, f.covered)], *contents
                 )
-                if any(self._offer(some(conjunction(way), entry), guards=real) for way in ways):
-                    return
+                if by not in done and any(
+                    self._offer(some(conjunction(way), entry), guards=real) for way in ways
+                ):
+                    done.add(by)
 
     def _vote(self, epoch: Term, indexes: Sequence[Term]) -> None:
         """The place says that a log has what a voter held and can still be committed.
@@ -227,7 +236,9 @@ class Meanings:
         if place.node is None:
             voters = [node for node in voters if node == place.values[0]]
         held = [f.held(voter, t, k) for voter in voters[:1]]
-        for stamp, index in product((s for s in self._stamps if s != epoch), indexes if held else ()):
+        for stamp, index in product(
+            (s for s in self._stamps if s != epoch), indexes if held else ()
+        ):
             covers = conjunction((log.within(k, index), some(f.had(stamp, k, own), own)))
             self._offer(covers, *held, *earlier, guards=(f.positive(t),))
         for candidate in (node for node in self._nodes if node not in voters and not indexes):

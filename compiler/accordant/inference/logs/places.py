@@ -36,7 +36,7 @@ def places(f: Formulas) -> Iterator[Place]:
 
     A node that keeps no log itself may keep the position of another's in its other variables.
     """
-    own = {f.log.entries, *f.log.contents, *f.histories.bodies}
+    own = {*f.log.symbols, *f.histories.bodies}
     for role in dict.fromkeys(action.node.sort for action in f.model.actions):
         node = Var("node", role)
         yield Place(None, (), (node, *f.scalars(node)), f.states(node), node)

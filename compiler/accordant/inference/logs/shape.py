@@ -7,11 +7,13 @@ own epoch, and a variable of the node says where the log ends.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import product
 
 from accordant.inference.atoms.quorums import of_all_nodes
 from accordant.inference.denial.acknowledgements import comparisons, tallies
+from accordant.inference.printing.names import snake
+from accordant.inference.shapes import argument_shapes, cases_of
 from accordant.model.forms import branches, instantiate
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Action, Model, QuorumLayout, Update
@@ -19,13 +21,16 @@ from accordant.model.term import (
     BOOL,
     TRUE,
     Apply,
+    Element,
     Sort,
     Symbol,
     Term,
     Var,
     conjunction,
     conjuncts,
+    disjunction,
     equal,
+    exists,
     free_variables,
     negation,
     subterms,
@@ -34,18 +39,42 @@ from accordant.model.term import (
 
 
 @dataclass(frozen=True)
-class Log:
-    """The `entries` of each `node`, with its `epoch` in the column `stamp` of the content.
+class Content:
+    """A part of an entry: that the map `symbol` has a `row`, for some values of its `variables`."""
 
-    `contents` are further maps that are written with it. The index `end` is that of the last entry,
-    or `exclusive`ly the one after it. A node that `leads` creates entries, and a `quorum` stores
-    them. Then the leader may advance its `commit` index.
+    name: str
+    symbol: Symbol
+    row: tuple[Term, ...]
+    variables: tuple[Var, ...]
+
+    def named(self, name: str) -> tuple[Var, ...]:
+        """Return new variables for its values."""
+        return tuple(Var(f"{name}{n}", variable.sort) for n, variable in enumerate(self.variables))
+
+    def at(self, node: Term, index: Term, values: Sequence[Term]) -> Term:
+        """Return that the entry of a node at an index has some values."""
+        given = dict(zip(self.variables, values, strict=True))
+        row = [instantiate(column, given) for column in self.row]
+        rest = [x for x in self.row if isinstance(x, Var) and x not in given]
+        if not self.symbol.unique:
+            return equal(Apply(self.symbol, (node, index)), row[0])
+        return exists(rest, Apply(self.symbol, (node, index, *row)))
+
+
+@dataclass(frozen=True)
+class Log:
+    """The `entries` of each `node`, with its `epoch` as their value number `stamp`.
+
+    An entry is one of its `cases`, and has further `contents`. The index `end` is that of the last
+    entry, or `exclusive`ly the one after it. A node that `leads` creates entries, and a `quorum`
+    stores them. Then the leader may advance its `commit` index.
     """
 
     node: Var
     entries: Symbol
     stamp: int
-    contents: tuple[Symbol, ...]
+    cases: tuple[Content, ...]
+    contents: tuple[Content, ...]
     epoch: Symbol
     end: Symbol
     exclusive: bool
@@ -53,6 +82,11 @@ class Log:
     less: Symbol
     quorum: QuorumLayout
     commit: Symbol | None
+
+    @property
+    def symbols(self) -> set[Symbol]:
+        """The maps that it is stored in."""
+        return {self.entries, *(content.symbol for content in self.contents)}
 
     def within(self, index: Term, end: Term) -> Term:
         """Return that an index is in a log that has some end."""
@@ -62,8 +96,12 @@ class Log:
 
     def has(self, node: Term, index: Term, entry: Sequence[Term]) -> Term:
         """Return that the log of a node has an entry at an index."""
-        stored = holds(self.entries, (node, index), entry)
+        stored = self.stores(node, index, entry)
         return conjunction((self.within(index, Apply(self.end, (node,))), stored))
+
+    def stores(self, node: Term, index: Term, entry: Sequence[Term]) -> Term:
+        """Return that the map of a node has an entry at an index, in its log or after it."""
+        return disjunction(case.at(node, index, entry) for case in self.cases)
 
     def is_leader(self, node: Term, epoch: Term) -> Term:
         """Return that a node is the leader of an epoch."""
@@ -72,22 +110,9 @@ class Log:
 
     def entry(self, name: str, epoch: Term | None = None) -> tuple[Term, ...]:
         """Return variables for an entry; it is of an `epoch`, if one is given."""
-        row: list[Term] = [*content_of(self.entries, name)]
+        row: list[Term] = [*self.cases[0].named(name)]
         row[self.stamp] = row[self.stamp] if epoch is None else epoch
         return tuple(row)
-
-
-def content_of(symbol: Symbol, name: str) -> tuple[Var, ...]:
-    """Return variables for the value of a function, or the content of an option."""
-    sorts = symbol.arguments[-symbol.unique :] if symbol.unique else (symbol.result,)
-    return tuple(Var(f"{name}{number}", sort) for number, sort in enumerate(sorts))
-
-
-def holds(symbol: Symbol, keys: Sequence[Term], content: Sequence[Term]) -> Term:
-    """Return that a function has a value at some keys, or an option some content."""
-    if symbol.unique:
-        return Apply(symbol, (*keys, *content))
-    return equal(Apply(symbol, tuple(keys)), content[0])
 
 
 def zero_of(model: Model, sort: Sort) -> Term:
@@ -122,11 +147,22 @@ def _appended(model: Model, action: Action) -> Iterator[Log]:
             leads = _state(model, action, condition, index)
             if leads != TRUE and (old in keys or new in keys):
                 others = (u.symbol for u in maps if u != entries and _key(u.symbol) == index)
+                contents = [case for symbol in others for case in _cases(model, symbol)]
+                cases = _cases(model, entries.symbol)
+                if len(cases) > 1:  # an entry is then its epoch, and each case is a content
+                    column = Var(f"column{stamp}", epoch.result)
+                    for case in cases:
+                        rest = tuple(v for v in case.variables if v != column)
+                        contents.append(replace(case, variables=rest))
+                    cases = [replace(case, variables=(column,)) for case in cases]
+                if not all({*case.variables} <= {*case.row} for case in cases):
+                    continue
                 yield Log(
                     node,
                     entries.symbol,
-                    stamp,
-                    tuple(others),
+                    stamp if len(cases) == 1 else 0,
+                    tuple(cases),
+                    tuple(contents),
                     epoch,
                     end.symbol,
                     old in keys,
@@ -135,6 +171,20 @@ def _appended(model: Model, action: Action) -> Iterator[Log]:
                     max(quorums, key=lambda quorum: bool(_counts(model, [quorum], index))),
                     next(_advanced(model, _counts(model, quorums, index), end.symbol), None),
                 )
+
+
+def _cases(model: Model, symbol: Symbol) -> list[Content]:
+    """Return the content of a map, once for each case of the options and unions in it."""
+    sorts = symbol.arguments[2:] if symbol.unique else (symbol.result,)
+    row = tuple(Var(f"column{number}", sort) for number, sort in enumerate(sorts))
+    shape, keys = argument_shapes(model).get(symbol), [Var("key", s) for s in symbol.arguments[:2]]
+    rows = [r[2:] for r in cases_of(shape, (*keys, *row))] if shape and symbol.unique else [row]
+    found = []
+    for case in rows:
+        labels = (column.name for column in case if isinstance(column, Element))
+        name = snake("_".join((symbol.name.partition(".")[2], *labels)))
+        found.append(Content(name, symbol, case, tuple(x for x in case if isinstance(x, Var))))
+    return found
 
 
 def _counts(model: Model, quorums: Sequence[QuorumLayout], index: Sort) -> set[Symbol]:

@@ -12,7 +12,7 @@ from accordant.model.term import Symbol, symbols_of
 
 def slices(model: Model, log: Log, histories: Histories) -> list[Slice]:
     """Return the election, what one record says by itself, all but the log, and all."""
-    own = {log.entries, *log.contents, *histories.bodies} - {histories.led}
+    own = {*log.symbols, *histories.bodies} - {histories.led}
     election, index = _election(model, log, histories), log.end.result
     others = {symbol for symbol in model.symbols if symbol.mutable and symbol not in election}
     return [Slice({*own, *others, index}), Slice(own, joins=False), Slice(own), WHOLE]
