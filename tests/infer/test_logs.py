@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import cache
 
 import pytest
 from accordant.deadline import Deadline
+from accordant.diagnostics import Source
 from accordant.finite.evaluate import evaluate
 from accordant.finite.successors import machine
+from accordant.frontend import compile_source
+from accordant.inference.advisor import needs
+from accordant.inference.declaration import text_of
 from accordant.inference.denial.language import Language
 from accordant.inference.denial.records import Records
 from accordant.inference.denial.search import compares_logs
@@ -99,8 +104,20 @@ def test_the_written_invariants_are_proved(name):
     assert {result.status for result in report.properties} == {"proved"}
 
 
-@pytest.mark.slow  # not `ci`: this search takes different paths in different runs
-@pytest.mark.parametrize("name", ["read_index", "terms", "high_watermark"])
+@pytest.mark.ci
+@pytest.mark.parametrize("name", ["read_index", "terms", "high_watermark", "textbook_raft"])
 def test_it_is_proved_from_safety_alone(name):
     one = without_invariants(name)
     assert verdict(one, infer(one.model)) == "proved"
+
+
+@pytest.mark.ci
+def test_written_out_invariants_are_proved_without_the_hints_of_inference():
+    one = without_invariants("fetch")
+    found = infer(one.model)
+    assert found.complete
+    written = compile_source(
+        Source("fetch.accord", f"{one.source.text}\n{text_of(found.invariants)}")
+    )
+    report = verify(written.model, replace(CHECK, advisor=needs))
+    assert {result.status for result in report.properties} == {"proved"}

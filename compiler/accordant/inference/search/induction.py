@@ -115,9 +115,8 @@ class Proofs(Ledger):
         self._tasks[claim] = [task := self._consequence(claim)]
         self._derived.add(claim)
         ranks: dict[Claim, int] = {other: 1 for other in given if isinstance(other, Lemma)}
-        if self._is_known(task, ranks) or self._attempt(task, ranks, WORK):
-            return self._cores[task.digest]
-        return None
+        proved = self._is_known(task, ranks) or self._attempt(task, ranks, WORK)
+        return self._cores[task.digest] if proved or self.insist(long=False) else None
 
     def at_once(self, claim: Claim, given: Sequence[Claim]) -> list[Claim] | None:
         """Do what `needed` does, but with the quick attempt alone."""
