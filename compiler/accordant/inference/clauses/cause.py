@@ -115,8 +115,9 @@ class Cause:
         self, term: Quantified | Sum | Join, state: Structure, values: Mapping[Var, Value]
     ) -> None:
         every = [*environments(term, state, values)]
+        decides = isinstance(term, Quantified) and term.kind == "exists"
         for one in every if isinstance(term, Quantified) else ():
-            if evaluate(term.body, state, one) == (term.kind == "exists"):
+            if evaluate(term.body, state, one) == decides:
                 self._read(term.body, state, one)
                 return
         self._depth += 1

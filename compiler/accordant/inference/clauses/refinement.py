@@ -24,7 +24,7 @@ from accordant.inference.numeric.walks import Walks
 from accordant.inference.search.argument import price
 from accordant.inference.search.cti import Claim
 from accordant.model.sorts import IntegerSort, OpaqueSort, OrderedSort, SetSort
-from accordant.model.system import Action, Assertion, Model
+from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, INT, Implies, Quantified, Term, conjuncts, subterms
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic_unrolling import (
@@ -117,7 +117,7 @@ class Refinement(Houdini):
         action = task.obligation.action
         if action is None:
             return super()._discharge(claim, task, needed)
-        if claim in self._corollaries:
+        if isinstance(claim, Property) and claim in self._corollaries:
             if self._refine(claim, None, partial(self._follows, claim, task, needed)):
                 return True
             self._corollaries.remove(claim)

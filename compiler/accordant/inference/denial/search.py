@@ -235,6 +235,8 @@ class DenialSearch(Search):
         """Prove a claim, or one more of its obligations; False if a step seems to break it."""
         argument, attempts, proofs = self.argument, self._attempts, self.proofs
         self._log(f"{len(argument.lemmas)} invariants found, {len(argument.proved)} proved")
+        if claim in proofs.derived and self._is_implied(claim, self._pools()):
+            return True
         hard = self._hard[claim]
         while action := proofs.open_action(claim, attempts.given(claim), argument.plain):
             if self._proves_step(claim, action, self._instances.first, WORK // 6):

@@ -63,7 +63,8 @@ def state_of(model: Model, state: Structure) -> State:
             cells = [(row, 1) for row in state.relations[symbol]]
         else:
             cells = [(row, numbers[symbol.result][x]) for row, x in state.functions[symbol].items()]
-        tables.append({tuple(map(dict.__getitem__, columns, row)): x for row, x in cells})
+        rows = ((tuple(map(dict.__getitem__, columns, row)), x) for row, x in cells)
+        tables.append(dict(sorted(rows)))  # a set's order would depend on the hash seed
     return State({sort: len(elements) for sort, elements in numbers.items()}, tables)
 
 

@@ -55,7 +55,7 @@ class Proofs(Ledger):
         self._signature = Signature(work.model.symbols, work.total, work.members)
         self._quick = Quick(self._signature)
         self._tried: set[tuple[str, frozenset[Claim]]] = set()  # in vain, by `_quick`
-        self._derived: set[Claim] = set()
+        self.derived: set[Claim] = set()  # by `follows`
         self._kinds: list[type[Chase]] = [Chase, FrugalChase]  # the luckier first
         self._failed: tuple[Task, Mapping[Claim, int], Result] | None = None
 
@@ -73,7 +73,7 @@ class Proofs(Ledger):
         after one turn of each chase.
         """
         ranks, work = _ranked(claim, given, spare), _TURN if soon else WORK // 3
-        if claim in self._derived:  # not from itself, nor from what may follow from it
+        if claim in self.derived:  # not from itself, nor from what may follow from it
             ranks = {other: rank for other, rank in ranks.items() if isinstance(other, Lemma)}
         for task in self._tasks_of(claim):
             if self._is_known(task, ranks):
@@ -113,7 +113,7 @@ class Proofs(Ledger):
         It then has no other obligations, until `forget` is called.
         """
         self._tasks[claim] = [task := self._consequence(claim)]
-        self._derived.add(claim)
+        self.derived.add(claim)
         ranks: dict[Claim, int] = {other: 1 for other in given if isinstance(other, Lemma)}
         proved = self._is_known(task, ranks) or self._attempt(task, ranks, WORK)
         return self._cores[task.digest] if proved or self.insist(long=False) else None
@@ -131,8 +131,8 @@ class Proofs(Ledger):
 
     def forget(self, claim: Claim) -> None:
         """Give a claim its usual obligations again."""
-        if claim in self._derived:
-            self._derived.remove(claim)
+        if claim in self.derived:
+            self.derived.remove(claim)
             del self._tasks[claim]
 
     def among(
