@@ -104,8 +104,14 @@ def test_the_written_invariants_are_proved(name):
     assert {result.status for result in report.properties} == {"proved"}
 
 
-@pytest.mark.ci
-@pytest.mark.parametrize("name", ["read_index", "terms", "high_watermark", "textbook_raft"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        *(pytest.param(n, marks=pytest.mark.ci) for n in ("read_index", "terms", "textbook_raft")),
+        *(pytest.param(n, marks=pytest.mark.slow) for n in ("plain_raft", "pre_vote", "step_down")),
+        pytest.param("high_watermark", marks=pytest.mark.ci),
+    ],
+)
 def test_it_is_proved_from_safety_alone(name):
     one = without_invariants(name)
     assert verdict(one, infer(one.model)) == "proved"

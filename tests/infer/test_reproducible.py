@@ -37,6 +37,7 @@ print(*(one.text for one in found.invariants))
         "tests/infer/protocols/handover",
         pytest.param("specs/shard_transfer", marks=pytest.mark.ci),
         pytest.param("specs/consistent_hashing", marks=pytest.mark.ci),
+        pytest.param("tests/infer/logs/high_watermark", marks=pytest.mark.ci),
     ],
 )
 def test_two_processes_ask_the_solvers_the_same_questions(name):
