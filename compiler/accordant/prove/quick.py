@@ -30,8 +30,12 @@ class Quick:
         self._signature, self._translator = signature, Translator(signature.members)
         self._formulas: dict[Term, Any] = {}
         self._hypotheses: dict[str, tuple[Any, Any]] = {}
-        self._solver = z3.SimpleSolver(ctx=self._translator.context)
-        self._solver.set("rlimit", _BUDGET, "auto_config", False)
+        self._solver = self._new_solver()
+
+    def _new_solver(self) -> Any:
+        solver = z3.SimpleSolver(ctx=self._translator.context)
+        solver.set("rlimit", _BUDGET, "auto_config", False)
+        return solver
 
     def core(self, task: Task, hypotheses: Iterable[Hypothesis]) -> frozenset[str] | None:
         """Return the digests of hypotheses that prove a task; None if no proof is soon found."""
@@ -45,6 +49,8 @@ class Quick:
                 z3.Z3_solver_assert(context, solver.solver, formula.as_ast())
             atoms = (z3.Ast * len(given))(*(atom.as_ast() for atom, _ in given))
             answer = z3.Z3_solver_check_assumptions(context, solver.solver, len(given), atoms)
+            if answer == z3.Z3_L_UNDEF:  # a solver that was cut short can crash in a later check
+                self._solver = self._new_solver()
             if answer != z3.Z3_L_FALSE:
                 return None
             return frozenset(atom.decl().name() for atom in solver.unsat_core())
