@@ -38,6 +38,10 @@ _WIDTH = 100
 _QUANTIFIER = re.compile(r": \w+:(?= )")
 """How the list of its variables ends."""
 
+_PREMISES = 2
+"""In a proof about histories a lemma with more premises is an invariant of its own. The prover can
+fail on the conjunction of such lemmas where it proves each."""
+
 _CARRYING = 4
 """Of so many invariants one has a comment."""
 
@@ -75,7 +79,8 @@ def declarations(
     taken, implied = phrases.reserved.union(taken, (one.name for one in histories)), implied or {}
     lemmas = [lemma for lemma in lemmas if lemma not in implied]
     named: dict[str, _Said] = {}
-    for one in _with_cases(_said(phrases, meaning) for meaning in meanings(lemmas)):
+    groups = meanings(lemmas, _PREMISES) if histories else meanings(lemmas)
+    for one in _with_cases(_said(phrases, meaning) for meaning in groups):
         names = chain(one.names, (f"{one.names[0]}_{number}" for number in count(2)))
         named[next(name for name in names if name not in taken and name not in named)] = one
     called: dict[Lemma | str, str] = {x: name for name, one in named.items() for x in one.lemmas}

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
+from math import inf
 
 from accordant.inference.atoms.atom import asks_for, occurrences
 from accordant.inference.lemma import Lemma
@@ -47,13 +48,16 @@ class Meaning:
         return [*self.given, *(t for one in self.clauses for t in (*one.given, *one.then))]
 
 
-def meanings(lemmas: Iterable[Lemma]) -> list[Meaning]:
-    """Return formulas that say together what some lemmas say, in their order."""
+def meanings(lemmas: Iterable[Lemma], premises: float = inf) -> list[Meaning]:
+    """Return formulas that say together what some lemmas say, in their order.
+
+    A lemma with more `premises` stays alone.
+    """
     groups: list[dict[Lemma, Implication]] = []
     last: dict[Hashable, dict[Lemma, Implication]] = {}
     for lemma in lemmas:
         plain = _by_places(plainly(lemma))
-        subject = _subject(plain)
+        subject = lemma if len(plain.given) > premises else _subject(plain)
         if subject not in last or len(last[subject]) == _MOST:
             last[subject] = {}
             groups.append(last[subject])
