@@ -361,7 +361,8 @@ def _with_shifted(clause: Clause, reach: Reach) -> Iterator[Clause]:
     """
     matched = {variable for atom in _premises(clause.literals) for variable in bound_in(atom)}
     free = [variable for variable in bound_in(Or(clause.literals)) if variable not in matched]
-    shift = _shift(free[0], clause) if len(free) == 1 and not clause.triggers else None
+    is_index = [variable.sort for variable in free] == [INT] and not clause.triggers
+    shift = _shift(free[0], clause) if is_index else None
     if shift is not None:
         moved = {free[0]: arithmetic("-", free[0], shift)}
         yield Clause((Not(noticed(free[0])), *(instantiate(x, moved) for x in clause.literals)))
