@@ -118,5 +118,6 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
     if not gave_up:
         return f"{advice}, or let inference look for one:", "infer"
     if gave_up == "time ran out":
-        return f"{advice}. Or give inference more time:", *longer
+        advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
+        return f"{advice}. Or give both searches more time:", *longer
     return f"{advice}. Inference continues from there:", "verify"
