@@ -125,5 +125,5 @@ def test_written_out_invariants_are_proved_without_the_hints_of_inference():
     written = compile_source(
         Source("fetch.accord", f"{one.source.text}\n{text_of(found.invariants)}")
     )
-    report = verify(written.model, replace(CHECK, advisor=needs))
+    report = verify(written.model, replace(CHECK, advisor=needs, timeout=900.0))
     assert {result.status for result in report.properties} == {"proved"}

@@ -42,15 +42,19 @@ def needs(
 
 def _least(steps: Steps, clauses: dict[str, list[Lemma]], goal: Obligation) -> set[str] | None:
     def core(own: Lemma, names: Sequence[str], soon: bool) -> list[str] | None:
-        given = (lemma for name in (*chosen, *names) for lemma in clauses[name])
-        used = steps.needed(own, given, soon=soon, by=goal.action)
+        given = [lemma for name in (*chosen, *names) for lemma in clauses[name]]
+        if goal.action is None:
+            used = steps.implying(own, given)
+        else:
+            used = steps.needed(own, given, soon=soon, by=goal.action)
         if used is None:
             return None
         return [name for name in names if not {*used}.isdisjoint(clauses[name])]
 
-    chosen = [goal.name]
+    chosen = [] if goal.action is None else [goal.name]
+    usable = [p.name for p in steps.model.properties if goal.action or p.kind == "invariant"]
     for own in clauses[goal.name]:
-        names = core(own, [name for name in clauses if name not in chosen], soon=False)
+        names = core(own, [name for name in usable if name not in chosen], soon=False)
         if names is None:
             return None
         for name in sorted(names, key=lambda name: not any(x.existential for x in clauses[name])):

@@ -20,7 +20,8 @@ if TYPE_CHECKING:
     from accordant.prove.obligations import Obligations
 
 Advisor: TypeAlias = "Callable[[Model, Sequence[Obligation], float], Mapping[Obligation, set[str]]]"
-"""Names, within some seconds, the properties that the proofs of some obligations probably need."""
+"""Names, within some seconds, the properties that the proofs of some obligations probably need.
+One without an action is that its property follows from the invariants."""
 
 
 def lacks_hints(model: Model) -> bool:
@@ -31,9 +32,9 @@ def lacks_hints(model: Model) -> bool:
 
 def advised(work: Obligations, model: Model, advisor: Advisor, seconds: float) -> Obligations:
     """Return some work on a model with hints for its tasks."""
-    steps = [task.obligation for task in work.tasks if task.obligation.kind == "preserved"]
+    steps = [task.obligation for task in work.tasks if task.inductive]
     needs = advisor(model, steps, seconds) if steps else {}
-    uses = {(one.name, one.action.name): names for one, names in needs.items() if one.action}
+    uses = {(o.name, o.action.name if o.action else ""): names for o, names in needs.items()}
 
     def supports(name: str) -> tuple[tuple[str, str], ...]:
         """One without any is given to every task, as those of the encoding must be."""

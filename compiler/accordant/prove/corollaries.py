@@ -34,10 +34,13 @@ class Corollaries:
         self._derived: set[str] = set()
         self._tried: set[tuple[str, frozenset[str], Effort]] = set()
 
-    def beforehand(self, tasks: Sequence[Task]) -> dict[Task, Answer]:
+    def beforehand(
+        self, tasks: Sequence[Task], advise: Callable[[Obligations], Obligations] | None
+    ) -> dict[Task, Answer]:
         """Return answers for the tasks of each safety property that the invariants imply.
 
         With histories that is the usual case, and its proof across a step is often out of reach.
+        `advise` adds hints for a second attempt.
         """
         model, found = self._work.model, dict[Task, Answer]()
         invariants = {p.name for p in model.properties if p.kind == "invariant"}
@@ -46,6 +49,8 @@ class Corollaries:
         for name in (p.name for p in model.properties if p.kind == "safety" and p.name in names):
             work = replace(consequence(self._work, name), properties=premises)
             (proof,) = self._solve(work, "glance")
+            if advise is not None and not isinstance(proof.outcome, Proved):
+                (proof,) = self._solve(advise(work), "glance")
             if isinstance(proof.outcome, Proved):
                 self._derived.add(name)
                 own = (task for task in tasks if task.obligation.name == name)

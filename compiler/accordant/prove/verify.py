@@ -16,7 +16,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
 from msgspec import structs
@@ -315,13 +315,17 @@ class _Verification:
 
     def _glance(self, tasks: Sequence[Task]) -> list[Answer]:
         """Return the first answers. Histories call for corollaries, and for hints."""
-        solved = self.corollaries.beforehand(tasks)
-        work = replace(self.work, tasks=tuple(task for task in tasks if task not in solved))
+        advise = None
         if (advisor := self.options.advisor) and lacks_hints(self.model):
+            model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
+            advise = partial(advised, model=model, advisor=advisor, seconds=self.left / 2)
+        solved = self.corollaries.beforehand(tasks, advise)
+        work = replace(self.work, tasks=tuple(task for task in tasks if task not in solved))
+        if advise is not None:
             solved |= {one.task: one for one in self._solve(work, "peek", noted=True)}
             hard = tuple(t for t in work.tasks if not isinstance(solved[t].outcome, Proved))
-            model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
-            work = advised(replace(work, tasks=hard), model, advisor, self.left / 2)
+            work = advise(replace(work, tasks=hard))
+            self.work = replace(self.work, model=work.model)  # greater efforts follow them too
         solved |= {one.task: one for one in self._solve(work, noted=True)}
         return [solved[task] for task in tasks]
 

@@ -254,7 +254,7 @@ class Steps:
         core = set(self._solver.core())
         return [other for on, other in known.items() if on in core and other != claim]
 
-    def implying(self, claim: Property, given: Iterable[Claim]) -> list[Claim] | None:
+    def implying(self, claim: Property | Lemma, given: Iterable[Claim]) -> list[Claim] | None:
         """Return which of the `given` claims imply a property in one state; None if not soon."""
         known = {self._switch(c): c for c in given if not isinstance(c, Assertion)}
         lemma = self._as_lemma(claim)
