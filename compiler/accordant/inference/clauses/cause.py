@@ -56,7 +56,7 @@ class Cause:
             self._read(action.enabling, before, self._arguments)
         if taken is None or isinstance(claim, Assertion):
             self._read(claim.formula, before, self._arguments)
-        else:  # a copy, since the state after a step is told by its identity
+        else:  # a copy, since the state after a step is recognised by its identity
             self._read(claim.formula, replace(taken[1]), {})
         self.present, self.absent = self._restricted(found=True), self._restricted(found=False)
 

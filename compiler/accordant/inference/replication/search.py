@@ -36,7 +36,7 @@ from accordant.prove.direct_attempts import is_close
 from accordant.prove.obligations import Question
 
 _PROBES = 25
-"""The executions from which the shape is told."""
+"""The executions that are used to recognise the shape."""
 
 _KEPT, _MINED = 3000, 800
 """The most samples, and those of them on which every candidate is tested."""

@@ -87,7 +87,7 @@ class Proofs(Ledger):
     ) -> Action | None:
         """Return the first action that a claim has no proof for, not even a quick one.
 
-        A proof that leans on a claim which is neither `likely` nor `allowed` does not count.
+        A proof that uses a claim which is neither `likely` nor `allowed` does not count.
         """
         known, ranks = _ranked(claim, likely, allowed), _ranked(claim, likely, ())
         for task in self._tasks_of(claim):

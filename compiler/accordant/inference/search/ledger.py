@@ -37,7 +37,7 @@ class Ledger:
         self._axioms: dict[str, set[str]] = {}
 
     def uses(self, claim: Claim) -> Iterator[tuple[Claim, str]]:
-        """Yield what the proof of a claim leans on, each with an action for which it does.
+        """Yield what the proof of a claim depends on, each with an action for which it does.
 
         The name of the action is empty where the claim follows from the other in one state.
         """
