@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from accordant.check import check, checked
+from accordant.check.scopes import rebound
 from accordant.deadline import OutOfTime, limited
 from accordant.diagnostics import Diagnostic, Diagnostics, Source
 from accordant.errors import InternalError, UsageError
@@ -56,6 +57,8 @@ def compile_source(source: Source, imports: Sequence[Source] = ()) -> Compiled:
     protocol = check(tree, source, diagnostics, imports)
     diagnostics.raise_errors()
     assert protocol is not None
+    for binding in rebound(protocol):
+        raise InternalError(f"`{binding.name}` of line {binding.span.line} captures a variable")
     model = lower(protocol)
     flaws = validate(model)
     if flaws:

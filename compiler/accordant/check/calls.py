@@ -7,7 +7,16 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.check import checked, extremes, integers, numerals, operations, spellings, walk
+from accordant.check import (
+    checked,
+    extremes,
+    integers,
+    numerals,
+    operations,
+    spellings,
+    undefined,
+    walk,
+)
 from accordant.check.declarations import Routine, kind_of, routines_of
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
@@ -81,9 +90,12 @@ def call(place: Surroundings, node: tree.CallExpression) -> checked.Expression |
     arguments = _arguments(place, node, function)
     given = {p.number: a for p, a in zip(function.parameters, arguments, strict=True)}
     value = walk.substituted(function.body, given, subject if role is not None else None)
-    if place.mode is not Mode.CODE and any(extremes.within(value)):
-        return extremes.in_formula(place, value, node.span)
+    found: checked.Expression
     found = checked.Call(function.body.type, function, arguments, value, node.span)
+    if subject is not None:
+        found = undefined.strict((subject,), found)
+    if place.mode is not Mode.CODE and any(extremes.within(value)):
+        return extremes.in_formula(place, found, node.span)
     return failure(node.span) if _too_large(place, found, node.span) else found
 
 

@@ -5,8 +5,8 @@ than the syntax tree: `reply` is a `Send`, `+=` says whether an element or a set
 `not in` is a negated `Member`, and a handler knows its state and has its own name.
 
 A `Binding` is one bound name (a handler's parameter, a `let`, a `pick`, a quantified
-variable). Bindings are told apart by `number`, unique in the protocol, since two branches may
-use one name for different things.
+variable). Bindings are told apart by `number`, since two branches may use one name for different
+things. Inlining copies binders, but never into the scope of the same number: see `scopes`.
 
 It is long since it is one list, of all that a spec can say: the classes refer to each other, and
 whoever reads a tree needs most of them.
@@ -41,6 +41,9 @@ from accordant.check.types import (
 from accordant.diagnostics import Source, Span
 from accordant.diagnostics.placed import Placed
 
+_NUMBERS: Final = 2**48
+"""More than the bindings of any spec."""
+
 
 class Binding(Placed, frozen=True):
     """One bound name."""
@@ -49,6 +52,15 @@ class Binding(Placed, frozen=True):
     type: Type
     number: int
     span: Span
+
+    def copy(self) -> Binding:
+        """Return a binding with another number and the same `origin`."""
+        return Binding(self.name, self.type, self.number - _NUMBERS, self.span)
+
+    @property
+    def origin(self) -> int:
+        """The number of the binding in the spec that this is, or is a copy of."""
+        return self.number % _NUMBERS
 
 
 # --- declared things ---------------------------------------------------------------------
@@ -696,11 +708,13 @@ class CallDefinition(Placed, frozen=True):
 class Call(Placed, frozen=True):
     """`f(a)`. It means `value`: the function's body, with the arguments and the node put in.
 
-    Analyses and lowering read `value`; generated code calls the function.
+    Analyses and lowering read `value`; generated code calls the function. The call is undefined if
+    an argument is, and then false if it is Boolean. Without a `function` it is an operator that the
+    checker has expanded: see `undefined`.
     """
 
     type: Type
-    function: Function
+    function: Function | None
     arguments: tuple[Expression, ...]
     value: Expression
     span: Span

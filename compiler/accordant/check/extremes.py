@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from functools import reduce
 from typing import Literal
 
-from accordant.check import bounds, checked, generators, walk
+from accordant.check import bounds, checked, generators, undefined, walk
 from accordant.check.failure import ERROR, agree, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.operators import ORDERS
@@ -117,11 +117,14 @@ def in_formula(place: Surroundings, value: checked.Expression, span: Span) -> ch
 
     def rule(node: object) -> object:
         if isinstance(node, checked.Compare):
-            return bounds.compared(node.operator, node.left, node.right, node.span)
-        return node.value if isinstance(node, checked.Call) else node
+            return bounds.compared(place.scope, node.operator, node.left, node.right, node.span)
+        if isinstance(node, checked.Call):
+            return undefined.strict(bounds.operands(*node.arguments), node.value)
+        return node
 
     found = walk.rewritten(value, rule)
-    left = [best for best in within(found) if not (best is found and span in place.sides)]
+    rest = bounds.operands(found) if span in place.sides else (found,)
+    left = [best for part in rest for best in within(part)]
     if place.mode is not Mode.FORMULA or left or commits(value) is not None:
         return not_in_code(place, span)
     return found
@@ -193,8 +196,8 @@ def check_extremes(
                 repeated += walk.parts(node)
             case checked.Best(key=key) if key is not None:
                 repeated.append(key)
-            case checked.Call(arguments=arguments):  # the model evaluates them where they are used
-                repeated += filter(commits, arguments)
+            case checked.Call(function=checked.Function()):
+                repeated += filter(commits, node.arguments)  # evaluated where they are used
             case _:
                 pass
     for best in (found for expression in repeated for found in within(expression)):

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import product
 from typing import Final, TypeAlias
 
-from accordant.check import checked, walk
+from accordant.check import checked, undefined, walk
 from accordant.check.integers import constant
 from accordant.check.maps import is_default, variable_of
 from accordant.check.types import (
@@ -429,7 +429,7 @@ class _Analysis:
             case checked.Compare() if truth:
                 return self._compared(node, truth, self._indexed(node, free))
             case checked.Compare():  # it is also false if an index is out of range
-                return free if _has_index(node) else self._compared(node, truth, free)
+                return free if undefined.is_possible(node) else self._compared(node, truth, free)
             case checked.Quantified(bindings=bindings) if truth == (node.kind == "exists"):
                 inner = _numbers(b for b in bindings if _is_unbounded(b.type))
                 return _outside(free, inner, self._given(node.body, truth, free | inner))
@@ -503,7 +503,7 @@ class _Analysis:
                 isinstance(node, checked.Compare)
                 and node.operator not in ("=", "!=")
                 and node.left.type == INT
-                and (truth or not _has_index(node))
+                and (truth or not undefined.is_possible(node))
             ):
                 ascending = node.operator.startswith("<") == truth
                 small, large = (node.left, node.right) if ascending else (node.right, node.left)
@@ -636,13 +636,9 @@ def conjuncts(node: checked.Expression, truth: bool) -> Iterator[_Literal]:
             yield node, truth
 
 
-def _has_index(node: checked.Expression) -> bool:
-    return any(isinstance(part, checked.Element) for part in walk.everything(node))
-
-
 def _passes_index(call: checked.Call | checked.CallDefinition) -> bool:
     """Whether a call may be false because an index in an argument is out of range."""
-    return any(map(_has_index, call.arguments))
+    return any(map(undefined.is_possible, call.arguments))
 
 
 def _has_list(node: checked.Expression) -> bool:

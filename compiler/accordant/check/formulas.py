@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, cast
 
-from accordant.check import checked, lists
+from accordant.check import checked, lists, undefined, walk
 from accordant.check.events import copies
 from accordant.check.events import sent as sent
 from accordant.check.failure import ERROR, broken, failure
@@ -73,7 +73,17 @@ def quantifier(place: Surroundings, node: tree.Quantifier) -> checked.Expression
         if guard is not None:
             body = checked.Logical("and" if kind == "exists" else "implies", guard, body, node.span)
         body = checked.Quantified(kind, names, body, node.span) if names else body
+        body = undefined.strict(_domain(guard), body)
     return body
+
+
+def _domain(guard: checked.Expression | None) -> tuple[checked.Expression, ...]:
+    """Return the operands that say which quorums or pending messages a quantifier ranges over."""
+    if isinstance(guard, checked.Logical):
+        return _domain(guard.left)
+    if isinstance(guard, checked.Pending):
+        return walk.parts(guard.event)
+    return (guard.base,) if isinstance(guard, checked.QuorumOf) else ()
 
 
 def _quorums(place: Surroundings, binder: tree.Binder, written: tree.Expression) -> list[_Level]:

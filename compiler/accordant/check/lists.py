@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from accordant.check import checked, integers, walk
+from accordant.check import checked, integers, undefined
 from accordant.check.failure import ERROR, agree, broken, failure
 from accordant.check.surroundings import Surroundings
 from accordant.check.types import INT, ListType, OrderedType, SetType, Type
@@ -131,7 +131,7 @@ def as_prefix(comparison: checked.Compare) -> checked.Expression:
             found = checked.IsPrefix(short, other.list, span)
             if comparison.operator == "=":
                 return found
-            if not any(isinstance(part, checked.Element) for part in walk.everything(found)):
+            if not undefined.is_possible(found):
                 return checked.Not(found, span)
     return comparison
 

@@ -5,7 +5,17 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import cast
 
-from accordant.check import bounds, checked, integers, lists, maps, patterns, sets, temporal
+from accordant.check import (
+    bounds,
+    checked,
+    integers,
+    lists,
+    maps,
+    patterns,
+    sets,
+    temporal,
+    undefined,
+)
 from accordant.check.failure import ERROR, agree, broken
 from accordant.check.mode import Mode
 from accordant.check.suggestions import NOTHING
@@ -135,7 +145,7 @@ def _comparison(place: Surroundings, node: tree.BinaryExpression) -> checked.Exp
     if maps.variable_of(left) is None or maps.variable_of(right) is None:
         maps.require_whole(place, left)  # two map variables are compared entry by entry instead
         maps.require_whole(place, right)
-    return bounds.compared(operator, left, right, node.span)
+    return bounds.compared(place.scope, operator, left, right, node.span)
 
 
 def _state_compared(
@@ -362,7 +372,7 @@ def _in_phase(
     if word == "new":
         return checked.InPhase(subject, "Fresh", node.span)
     down = checked.InPhase(subject, "Down", node.span)
-    return down if word == "down" else checked.Not(down, node.span)
+    return down if word == "down" else undefined.strict((subject,), checked.Not(down, node.span))
 
 
 def _is_faulty(
@@ -376,4 +386,5 @@ def _is_faulty(
             "wait for a quorum that is large enough to contain a correct node",
         )
     faulty = checked.IsFaulty(subject, node.span)
-    return faulty if word == "faulty" else checked.Not(faulty, node.span)
+    correct = undefined.strict((subject,), checked.Not(faulty, node.span))
+    return faulty if word == "faulty" else correct

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from accordant.check import bounds, checked, walk
+from accordant.check import bounds, checked, undefined, walk
 from accordant.check.failure import broken, failure
 from accordant.check.mode import Mode
 from accordant.check.suggestions import LITERALS, count_of, suggest_or_list
@@ -53,13 +53,21 @@ def test(
 ) -> checked.Expression:
     """Return `value is pattern`."""
     tests = matched(place, value, pattern)
-    return replace(all_of(tests), span=span) if tests else checked.BoolValue(True, span)
+    found = replace(all_of(tests), span=span) if tests else checked.BoolValue(True, span)
+    tested = {id(part) for part in walk.everything(found)}
+    return undefined.strict((part for part in _components(value) if id(part) not in tested), found)
+
+
+def _components(value: checked.Expression) -> list[checked.Expression]:
+    """Return the expressions of which `matched` tests the whole or nothing."""
+    if isinstance(value, checked.TupleValue):
+        return [inner for part in value.parts for inner in _components(part)]
+    return [value]
 
 
 def is_none(option: checked.Expression, span: Span) -> checked.Expression:
     """Return `option is none`, which is false in a formula if an index is out of range."""
-    indexed = any(isinstance(part, checked.Element) for part in walk.everything(option))
-    if indexed and isinstance(option.type, OptionType):
+    if undefined.is_possible(option) and isinstance(option.type, OptionType):
         return checked.Compare("=", option, checked.NoneValue(option.type, span), span)
     return checked.Not(checked.IsSome(option, span), span)
 
@@ -119,7 +127,7 @@ def _equals(
         return checked.Compare("=", value, checked.BoolValue(literal, span), span)
     number = place.check(tree.IntLiteral(literal, span), value.type)
     if place.mode is Mode.FORMULA:
-        return bounds.compared("=", value, number, span)
+        return bounds.compared(place.scope, "=", value, number, span)
     return checked.Compare("=", value, number, span)
 
 

@@ -5,7 +5,7 @@ Behind the operator stands an element or another set, whose type tells them apar
 
 from __future__ import annotations
 
-from accordant.check import checked, integers, lists, numerals, walk
+from accordant.check import checked, integers, lists, numerals, undefined, walk
 from accordant.check.failure import ERROR, agree, broken, failure
 from accordant.check.surroundings import Surroundings, all_of
 from accordant.check.types import INT, ListType, MapType, OrderedType, SetType, Type
@@ -103,7 +103,7 @@ def included(
         return checked.QuantifiedIn("forall", each, None, a, member, span)
 
     tests = [subset(small, large)]
-    if any(isinstance(part, checked.Element) for part in walk.everything(large)):
+    if undefined.is_possible(large):
         # Its indexes must be in range even if `small` is empty.
         tests.insert(0, subset(large, large))
     if not operator.endswith("="):

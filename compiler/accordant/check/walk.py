@@ -237,17 +237,70 @@ def expanded(call: checked.CallDefinition) -> checked.Expression:
     return substituted(call.definition.body, dict(zip(numbers, call.arguments, strict=True)))
 
 
+def binders(node: checked.Expression) -> tuple[checked.Binding, ...]:
+    """Return the variables that an expression binds in its parts."""
+    match node:
+        case checked.Quantified() | checked.Comprehension() | checked.PendingSum():
+            return node.bindings
+        case checked.QuantifiedIn():
+            ranges: tuple[checked.Range | checked.QuantifiedIn, ...] = (node,)
+        case checked.Sum() | checked.SetOf():
+            ranges = node.ranges
+        case checked.Best() | checked.ListOf() | checked.MapOf():
+            ranges = (node.each,)
+        case _:
+            return ()
+    return tuple(b for r in ranges for b in (r.binding, *(bindings(r.parts) if r.parts else ())))
+
+
 def substituted(
     node: _T, given: Mapping[int, checked.Expression], self_: checked.Expression | None = None
 ) -> _T:
-    """Return code with expressions in place of bindings, given by number, and of `self`."""
+    """Return code with expressions in place of bindings, given by number, and of `self`.
 
-    def rule(part: object) -> object:
+    A variable that an expression in the code binds is renamed if a replacement has it too.
+    """
+
+    def rule(part: Any) -> object:
         if isinstance(part, checked.Local):
             return given.get(part.binding.number, part)
         return self_ if self_ is not None and isinstance(part, checked.SelfNode) else part
 
-    return rewritten(node, rule)
+    def apart(part: Any) -> object:
+        for binding in binders(part):
+            if binding.number in taken:
+                new, used = binding.copy(), taken | _numbers(node) | _numbers(part)
+                while new.number in used:
+                    new = new.copy()
+                part = _renamed(part, binding, new)
+        return part
+
+    taken = _numbers((*given.values(), self_))
+    return rewritten(rewritten(node, apart) if taken else node, rule)
+
+
+def _numbers(node: object) -> set[int]:
+    """Return the numbers of the variables that expressions bind or use."""
+    found: set[int] = set()
+
+    def note(part: Any) -> object:
+        own = (part.binding,) if isinstance(part, checked.Local) else binders(part)
+        found.update(binding.number for binding in own)
+        return part
+
+    rewritten(node, note)
+    return found
+
+
+def _renamed(node: Any, old: checked.Binding, new: checked.Binding) -> Any:
+    if isinstance(node, checked.Binding):
+        return new if node.number == old.number else node
+    if isinstance(node, tuple):
+        return tuple(_renamed(part, old, new) for part in node)
+    if type(node) in _CODE or isinstance(node, checked.Pattern):
+        fields = {name: _renamed(getattr(node, name), old, new) for name in node.__struct_fields__}
+        return replace(node, **fields)
+    return node
 
 
 def steps(node: checked.Expression) -> tuple[checked.Expression, list[checked.Neighbour]]:

@@ -9,10 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from typing import Any, Final
+
+from msgspec.structs import replace
 
 from accordant.check import checked
 from accordant.check.types import BoolType, RecordType, RoleType, Type
-from accordant.check.walk import everything, expanded, parts
+from accordant.check.walk import everything, expanded, parts, rewritten
 from accordant.emit.expressions import Code, Expressions, Generator, ranges
 from accordant.emit.scopes import Names
 from accordant.emit.strength import Strength
@@ -21,6 +24,14 @@ from accordant.emit.wrap import wrap
 
 _Loops = list[tuple[str, Type]]
 """The names that loops bind, each with the type that its loop goes through."""
+
+_CONDITIONS: Final[dict[type, tuple[str, ...]]] = {
+    checked.Not: ("operand",),
+    checked.Logical: ("left", "right"),
+    checked.Quantified: ("body",),
+    checked.QuantifiedIn: ("body",),
+}
+"""The fields that are conditions and not operands, besides each that is called `condition`."""
 
 
 def broken_assumptions(protocol: checked.Protocol, names: Names, place: str) -> list[str]:
@@ -46,7 +57,7 @@ def broken_assumptions(protocol: checked.Protocol, names: Names, place: str) -> 
     for assumption in protocol.assumptions:
         line = source_line(protocol.source, assumption.span.line, place)
         lines.append(comment(line, "    "))
-        for loops, condition in writer.failures(assumption.body):
+        for loops, condition in writer.failures(_with_conditions(assumption.body)):
             who = [name for name, type_ in loops if isinstance(type_, RoleType)]
             members = f"({', '.join(who)}{',' if len(who) == 1 else ''})"
             depth = 4
@@ -194,16 +205,21 @@ class _Writer(Expressions):
                 return Code(text)
             case checked.CallDefinition():
                 if _indexes_in(node.arguments):
-                    return self.code(expanded(node))
+                    return self.after(node.arguments, expanded(node))
                 self.define(node)
                 return self.code(node.definition.body)
             case checked.Call():
-                outer = dict(self.locals)
-                value = self.code(node.value)
-                self.locals = outer
-                return value
+                return self.after(node.arguments, node.value)
             case _:
                 return Expressions.code(self, node)
+
+    def after(self, arguments: tuple[checked.Expression, ...], body: checked.Expression) -> Code:
+        """Return the body of a call, which raises if an argument does."""
+        outer = dict(self.locals)
+        first = [self.code(argument).text for argument in arguments if _may_raise(argument)]
+        value = self.code(body)
+        self.locals = outer
+        return Code(f"({', '.join(first)}, {value.text})[-1]") if first else value
 
     def refer(self, pattern: checked.Pattern, value: str) -> None:
         """Let the names of a pattern stand for the parts of a value."""
@@ -222,15 +238,38 @@ def _indexes_in(nodes: tuple[checked.Expression, ...]) -> bool:
     return any(isinstance(part, checked.Element) for part in checked.walk(nodes))
 
 
+def _with_conditions(formula: checked.Expression) -> checked.Expression:
+    """Return a formula in which Boolean values that stand as conditions, `flags[0]`, are calls."""
+
+    def condition(part: checked.Expression) -> checked.Expression:
+        if _is_condition(part) or not _may_raise(part):
+            return part
+        return checked.Call(part.type, None, (), part, part.span)
+
+    def rule(node: Any) -> Any:
+        if isinstance(node, checked.CallDefinition):
+            definition = replace(node.definition, body=_with_conditions(node.definition.body))
+            return replace(node, definition=definition)
+        fields = {f: getattr(node, f, None) for f in _CONDITIONS.get(type(node), ("condition",))}
+        changed = {name: condition(part) for name, part in fields.items() if part is not None}
+        return replace(node, **changed) if changed else node
+
+    return condition(rewritten(formula, rule))
+
+
+def _is_condition(node: checked.Expression) -> bool:
+    return isinstance(node, checked.Condition | checked.Call) and isinstance(node.type, BoolType)
+
+
+def _may_raise(node: checked.Expression) -> bool:
+    """Whether a value may be undefined. A condition is false instead."""
+    own = isinstance(node, checked.Element)
+    return own or (not _is_condition(node) and any(map(_may_raise, parts(node))))
+
+
 def _is_partial(node: checked.Expression) -> bool:
     """Whether `node` is the smallest condition around an element of a list."""
-
-    def indexes(part: checked.Expression) -> bool:
-        inner = (one for one in parts(part) if not isinstance(one.type, BoolType))
-        return isinstance(part, checked.Element) or any(map(indexes, inner))
-
-    inlined = isinstance(node, checked.Call | checked.CallDefinition)
-    return isinstance(node.type, BoolType) and not inlined and indexes(node)
+    return _is_condition(node) and any(map(_may_raise, parts(node)))
 
 
 def _function(kind: str) -> str:

@@ -200,6 +200,8 @@ class Expressions:
             case checked.Arithmetic():
                 return _operation(node.operator, self.code(node.left), self.code(node.right))
             case checked.Call(function=function_):
+                if function_ is None:  # the proof shows that its operands are defined
+                    return self.code(node.value)
                 arguments = [self.fixed(argument).text for argument in node.arguments]
                 if function_.role is not None:
                     callee = f"self.{self.names.routine(function_.role, function_.name)}"

@@ -25,7 +25,7 @@ from msgspec.structs import replace
 
 from accordant.check import checked
 from accordant.check.types import EnumType, OrderedType, QuorumType, RecordType
-from accordant.check.walk import bindings
+from accordant.check.walk import bindings, rewritten
 from accordant.emit.effects import durability, given_up
 from accordant.emit.scopes import build_names
 
@@ -76,7 +76,7 @@ def canonical(protocol: checked.Protocol) -> str:
         replace(
             role,
             variables=tuple(v for v in role.variables if v.kind != "ghost"),
-            handlers=tuple(replace(h, body=_code(h.body)) for h in _in_order(role.handlers)),
+            handlers=tuple(map(_program, _in_order(role.handlers))),
         )
         for role in protocol.roles
     )
@@ -104,6 +104,16 @@ def _event(handler: checked.Handler) -> tuple[str, ...]:
             return ("recover",)
 
 
+def _program(handler: checked.Handler) -> checked.Handler:
+    """Return a handler with only its code, and with expanded operators as their expansions."""
+
+    def rule(node: object) -> object:
+        return node.value if isinstance(node, checked.Call) and not node.function else node
+
+    guard, body = rewritten((handler.guard, handler.body), rule)
+    return replace(handler, guard=guard, body=_code(body))
+
+
 def _code(block: Sequence[checked.Statement]) -> tuple[checked.Statement, ...]:
     """Return a block without ghost statements, and without what only serves them."""
     kept: list[checked.Statement] = []
@@ -115,7 +125,7 @@ def _code(block: Sequence[checked.Statement]) -> tuple[checked.Statement, ...]:
             case checked.Assume() | checked.Assert(executable=False) | checked.Linearize():
                 continue
             case checked.Let(pattern=pattern):
-                if used.isdisjoint(b.number for b in bindings(pattern)) and not _asks(statement):
+                if used.isdisjoint(b.origin for b in bindings(pattern)) and not _asks(statement):
                     continue
             case checked.For():
                 statement = replace(statement, body=_code(statement.body))
@@ -149,7 +159,7 @@ def _asks(node: object) -> bool:
 
 
 def _used(node: object) -> set[int]:
-    return {part.binding.number for part in checked.walk(node) if isinstance(part, checked.Local)}
+    return {part.binding.origin for part in checked.walk(node) if isinstance(part, checked.Local)}
 
 
 class _Writer:
@@ -174,11 +184,11 @@ class _Writer:
             raise TypeError(f"a {type(node).__name__} has no canonical text")
         if isinstance(node, checked.Call):
             return self.text(node.value)
-        if isinstance(node, checked.BindPattern) and node.binding.number in self._unused:
+        if isinstance(node, checked.BindPattern) and node.binding.origin in self._unused:
             return self.text(checked.IgnorePattern(node.binding.type))
         outer = self._numbers, self._unused
         if isinstance(node, checked.Handler | checked.Variable):
-            bound = {b.number for b in checked.walk(node) if isinstance(b, checked.Binding)}
+            bound = {b.origin for b in checked.walk(node) if isinstance(b, checked.Binding)}
             self._numbers, self._unused = {}, bound - _used(node)
         kind: type = type(node)
         parts = [f"{name}={self.text(value)}" for name, value in self._implied(node)]
@@ -205,7 +215,7 @@ class _Writer:
             case checked.Arm() if self._timed:
                 yield "if_idle", node.if_idle
             case checked.Binding():
-                yield "index", self._numbers.setdefault(node.number, len(self._numbers))
+                yield "index", self._numbers.setdefault(node.origin, len(self._numbers))
             case QuorumType():
                 yield "threshold", self._thresholds[node]
             case EnumType() | RecordType() | OrderedType():

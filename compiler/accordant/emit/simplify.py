@@ -122,9 +122,8 @@ def called(role: checked.Role) -> tuple[list[checked.Function], list[checked.Pro
     roots = [handler.guard for handler in role.handlers]
     roots += [variable.initial for variable in role.variables if variable.kind != "ghost"]
     nodes = [*expressions_in(statements), *(n for root in roots if root for n in walk(root))]
-    functions = {
-        (n.function.role, n.function.name): n.function for n in nodes if isinstance(n, checked.Call)
-    }
+    calls = (node.function for node in nodes if isinstance(node, checked.Call))
+    functions = {(function.role, function.name): function for function in calls if function}
     procedures = {
         s.procedure.name: s.procedure
         for s in all_statements(statements)

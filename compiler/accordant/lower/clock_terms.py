@@ -105,7 +105,8 @@ def _scaled(context: Context, expression: checked.Expression) -> Term:
     match expression if any(_clocks_in(expression)) else None:
         case checked.Now() as now:
             return _exact(context, now)
-        case checked.Call(value=value):
+        case checked.Call(arguments=arguments, value=value):
+            context.evaluate(arguments)
             return _scaled(context, value)
         case checked.Arithmetic(operator="*", left=left, right=right):
             timed, factor = (left, right) if any(_clocks_in(left)) else (right, left)

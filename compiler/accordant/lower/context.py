@@ -205,6 +205,11 @@ class Context(ABC):
         self.needs[start:] = [need for need in own if need.what != INDEX]
         return conjunction((*(need.formula for need in own if need.what == INDEX), atom))
 
+    def evaluate(self, arguments: Sequence[checked.Expression]) -> None:
+        """Collect the needs of arguments, which count even if a function does not use them."""
+        for argument in filter(has_index, arguments):
+            self.value(argument)
+
     def visit(
         self,
         ranges: Sequence[checked.Range],

@@ -16,7 +16,7 @@ from accordant.check import checked, types, walk
 from accordant.check.finiteness import is_nested_set
 from accordant.lower import values
 from accordant.lower.clock_terms import compare_clocks, lower_deadline, lower_now
-from accordant.lower.context import Context, has_index
+from accordant.lower.context import Context
 from accordant.lower.counters import Distances
 from accordant.lower.data import Data, is_case, lower_data
 from accordant.lower.histories import Recorded as Recorded
@@ -158,12 +158,7 @@ class Scope(Context):
                 assert isinstance(table, MapValue)
                 return self.shared(table.at(self.columns(key)), "entry")
             case checked.Call():
-                for argument in filter(has_index, expression.arguments):
-                    self.value(argument)  # code evaluates it even if the function doesn't use it
-                function, first = expression.function, len(self.needs)
-                result = self.shared(self.value(expression.value), function.name)
-                self.needs[first:] = [need.within(function.span) for need in self.needs[first:]]
-                return result
+                return self._call(expression)
             case checked.Conditional():
                 condition = self.formula(expression.condition)
                 with self.given(condition):
@@ -280,6 +275,17 @@ class Scope(Context):
                 assert_never(expression)
 
     # --- parts ---------------------------------------------------------------------------
+
+    def _call(self, call: checked.Call) -> SymbolicValue:
+        start = len(self.needs)
+        self.evaluate(call.arguments)
+        first, result = len(self.needs), self.value(call.value)
+        if (function := call.function) is not None:
+            result = self.shared(result, function.name)
+            self.needs[first:] = [need.within(function.span) for need in self.needs[first:]]
+        if isinstance(result, Scalar) and call.type == types.BOOL and self.needs[start:]:
+            return Scalar(self._atom(start, result.term))
+        return result
 
     def _expanded(self, call: checked.CallDefinition) -> Term:
         # An argument may call the same definition: bind none before all are known.
@@ -435,6 +441,10 @@ class Scope(Context):
         links = [link for _, own in chains for link in own]
         related = len(links) == 1 and operator in ("=", "!=") and links[0] in sides
         if links and not related:
+            for side in sides:
+                while isinstance(side, checked.Call | checked.Neighbour):
+                    self.evaluate(side.arguments if isinstance(side, checked.Call) else ())
+                    side = side.value if isinstance(side, checked.Call) else side.subject
             left, right = ((self.term(start), [x.direction for x in own]) for start, own in chains)
             order = self.storage.declared(OrderedSort, links[0].type.name)
             return Distances(order, self.names).compare(operator, left, right)

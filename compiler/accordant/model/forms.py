@@ -50,10 +50,12 @@ from accordant.model.term import (
     equivalence,
     exists,
     forall,
+    free_among,
     free_variables,
     implication,
     ite,
     negation,
+    subterms,
     summation,
 )
 
@@ -121,8 +123,17 @@ def rename(term: Term, fresh: Callable[[Var], Var], free: Mapping[Var, Term]) ->
 
 
 def instantiate(term: Term, free: Mapping[Var, Term]) -> Term:
-    """Replace free variables. Nothing free in a replacement may be bound in `term`."""
-    return rename(term, lambda variable: variable, free)
+    """Replace free variables. A bound variable that would capture another is renamed."""
+    if type(term) is Var:
+        return free.get(term, term)
+    if type(term) is Quantified or type(term) is Sum or type(term) is Join:
+        free = {v: value for v, value in free.items() if v not in term.variables}
+        risky = [v for v, value in free.items() if free_among(term.variables, value)]
+        if risky and free_among(risky, term.body):
+            parts = (part for whole in (term, *free.values()) for part in subterms(whole))
+            taken = {part.name for part in parts if type(part) is Var}
+            return rename(term, numbered("renamed", taken), free)
+    return rebuild(term, lambda child: instantiate(child, free))
 
 
 def members(model: Model) -> dict[Sort, tuple[Element, ...]]:

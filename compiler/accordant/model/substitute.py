@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from accordant.model.forms import rebuild
+from accordant.model.forms import instantiate
 from accordant.model.term import (
     And,
     Equal,
@@ -21,18 +21,8 @@ from accordant.model.term import (
 
 
 def substitute(term: Term, mapping: Mapping[Var, Term]) -> Term:
-    """Replace free variables of `term`.
-
-    No variable bound in `term` may be free in a replacement: within one action or property
-    lowering gives every variable its own name, so this holds there.
-    """
-    if not mapping:
-        return term
-    if type(term) is Var:
-        return mapping.get(term, term)
-    if type(term) is Quantified or type(term) is Sum or type(term) is Join:
-        mapping = {v: t for v, t in mapping.items() if v not in term.variables}
-    return rebuild(term, lambda child: substitute(child, mapping))
+    """Replace free variables of `term`, without capture."""
+    return instantiate(term, mapping) if mapping else term
 
 
 def bound_variables(term: Term) -> frozenset[Var]:
