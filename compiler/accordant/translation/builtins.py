@@ -76,10 +76,15 @@ class Arguments:
 
 @dataclass(frozen=True, slots=True)
 class Routine:
-    """Something that can be called."""
+    """Something that can be called.
+
+    `name` is for messages. Only a built-in, or a library routine whose text was recognised, is
+    `known` by a name that says what it does.
+    """
 
     name: str
     call: Callable[[Arguments], Value]
+    known: str = ""
 
 
 CONSUMERS: Final = (
@@ -116,7 +121,7 @@ NAMES: Final = frozenset(
 
 def builtin(machine: Machine, name: str) -> Constant:
     """Return one of `NAMES`."""
-    return Constant(Routine(name, partial(_call, machine, name)))
+    return Constant(Routine(name, partial(_call, machine, name), known=name))
 
 
 def _call(machine: Machine, name: str, given: Arguments) -> Value:
@@ -195,9 +200,9 @@ def _is_instance(classes: Value, value: Value) -> Term:
     unknown |= isinstance(value, View | Object) or getattr(value, "journal", False)
     unknown |= isinstance(value, Constant) and value is not NONE
     match classes:
-        case Constant(value=Routine(name="collections.abc.Hashable")) if isinstance(value, Atom):
+        case Constant(value=Routine(known="collections.abc.Hashable")) if isinstance(value, Atom):
             return TRUE
-        case Constant(value=Routine(name=name)) if name in _CLASSES and not unknown:
+        case Constant(value=Routine(known=name)) if name in _CLASSES and not unknown:
             return TRUE if _CLASSES[name](value) else FALSE
         case Constant(value=Class() as class_) if not unknown:
             member = isinstance(value, Atom) and value.name == class_.name
@@ -226,7 +231,7 @@ def _sorted(machine: Machine, value: Value, key: Value | None) -> Value:
     """Return a list of the same elements. Which order a key gives is left open."""
     items, sorting = kept(machine, value), ""
     match key:
-        case Constant(value=Routine(name="repr" | "_order" as name)):
+        case Constant(value=Routine(known="repr" | "_order" as name)):
             content = machine.snapshot(value)
             sorting = f"{content.type} by {name}" if isinstance(content, Set) else ""
         case None:

@@ -98,7 +98,7 @@ class Library:
 
     def routine(self, name: str) -> Constant:
         """Return a function or class."""
-        return Constant(Routine(name, partial(self._call, name)))
+        return Constant(Routine(name, partial(self._call, name), known=name))
 
     def _call(self, name: str, given: Arguments) -> Value:
         machine = self._machine
