@@ -364,7 +364,7 @@ def _crash_action(
 ) -> Action | None:
     """Return the action by which a node of the role loses what is volatile.
 
-    None if it loses nothing; but a scenario may have such a crash for a step, which it then is.
+    None if it loses nothing, unless a scenario has such a crash or a step property would see it.
     """
     if role.never_crashes:
         return None
@@ -374,7 +374,7 @@ def _crash_action(
     _crash(scope, role, up=True)
     updates = tuple(scope.updates())
     loses_deadlines = protocol.clocks is not None and role.timers
-    if not (updates or loses_deadlines or _crashes_in_a_scenario(protocol, role)):
+    if not (updates or loses_deadlines or _is_observed(protocol, role)):
         return None
     return Action(
         name=f"{role.type.name}.crash",
@@ -417,8 +417,9 @@ def _disarmed(timer: system.TimerLayout, node: Var) -> Update:
     return Update(timer.armed, columns, conjunction((Apply(timer.armed, columns), others)))
 
 
-def _crashes_in_a_scenario(protocol: checked.Protocol, role: checked.Role) -> bool:
-    return any(
+def _is_observed(protocol: checked.Protocol, role: checked.Role) -> bool:
+    """Whether the spec can tell that a node has crashed without losing anything."""
+    return any(getattr(node, "old", False) for node in checked.walk(protocol.properties)) or any(
         isinstance(step, checked.GivenStep)
         and step.event == "crash"
         and step.node.type == role.type
