@@ -57,6 +57,14 @@ def test_a_few_cores_are_kept(cache: Cache) -> None:
     assert cache.near("d")[0] == frozenset("h")
 
 
+def test_a_proof_with_another_seal_is_only_a_hint(cache: Cache) -> None:
+    cache.store("d", {"a"}, lambda core: "one")
+    assert cache.find("d", frozenset("a"), lambda core: "other") is None
+    assert cache.near("d") == (frozenset("a"),)
+    cache.store("d", {"a"}, lambda core: "other")
+    assert cache.find("d", frozenset("a"), lambda core: "one") == frozenset("a")
+
+
 def test_other_versions_do_not_see_it(cache: Cache, tmp_path: Path) -> None:
     cache.store("d", {"a"})
     assert Cache(tmp_path / "cache", "1.1").find("d", frozenset("a")) is None

@@ -1,42 +1,41 @@
 """What was proved before, kept on disk.
 
-An entry is found by a key: the digest of an obligation's own formulas (guard and negated goal, over
-canonical names). Its value is the unsat core:
-the digests of the hypotheses that the proof used.
+A proof is filed under a short label of its obligation, with its unsat core and a *seal*. Label and
+core only say where to look, and are hints otherwise. The proof counts only if its seal is that of
+the present question: a digest of all the data that the prover was given, and of the program.
+`keys.key_of` goes through whole structures, so nothing has to list what an answer depends on.
 
-Why a hit is sound. The solver found: these formulas and these hypotheses have no model. A set of
-formulas that contains an unsatisfiable one is unsatisfiable. So if the present obligation has the
-same formulas, and each hypothesis of the core is among the present hypotheses, then the present
-obligation holds, whatever other hypotheses have come or gone. Digests are of the formulas' text,
-which determines them; that two texts share a SHA-256 is not considered. Whether a hypothesis is
-itself proved is the business of its own obligations, now as before.
-
-Hence a changed comment, name of a variable or line number proves nothing again, and a changed
-invariant only what it is the goal of and what leaned on it. Only proofs are stored; a refutation or
-a solver that gave up is found out anew.
-
-A result counts only for the program that computed it (`keys.program_key`). To any other version
-the cores are hints, which `near` returns and which have to be proved again.
+Of the properties before the step, the seal has only those of the core. That is sound, since
+formulas that contradict each other still do with any others beside them. So a changed invariant
+proves again only what it is the goal of, and what depends on it. Only proofs are stored.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Set
+from collections.abc import Callable, Iterable, Set
 from pathlib import Path
-from typing import TypeVar
+from typing import TypeAlias, TypeVar
 
 from accordant.cache.keys import key_of, program_key
 from accordant.cache.store import Store, default_directory
 
 __all__ = ["ENCODER", "Cache", "default_directory", "key_of", "solver_version"]
 
-ENCODER = "3"
+ENCODER = "4"
 """The version of the format of entries."""
 
-_CORES = 4  # how many different cores of one obligation are kept
+_PROOFS = 8  # of one label that are kept, the latest first
+_HINTS = 4
 
 _Value = TypeVar("_Value")
+
+Seal: TypeAlias = Callable[[frozenset[str]], str]
+"""Gives the key of everything that a proof from a core depends on."""
+
+
+def _same(core: frozenset[str]) -> str:
+    return ""
 
 
 def solver_version() -> str:
@@ -57,23 +56,32 @@ class Cache:
         self._store = Store(directory)
         self._version = program_key() if version is None else version
 
-    def find(self, digest: str, hypotheses: Set[str]) -> frozenset[str] | None:
-        """Return a stored core of `digest` that lies within `hypotheses`, or None."""
-        fitting = [core for core in self._read(digest, self._version) if core <= hypotheses]
+    def find(self, digest: str, hypotheses: Set[str], seal: Seal = _same) -> frozenset[str] | None:
+        """Return a stored core of `digest` that lies within `hypotheses` and has its seal, or None.
+
+        Without a `seal`, `digest` itself must be a key of everything that the answer depends on.
+        """
+        fitting = [
+            core
+            for core, sealed in self._read(digest)
+            if core <= hypotheses and sealed == f"{self._version} {seal(core)}"
+        ]
         return min(fitting, key=lambda core: (len(core), sorted(core)), default=None)
 
     def near(self, digest: str) -> tuple[frozenset[str], ...]:
-        """Return the cores that any version stored for `digest`: hints, never a verdict."""
-        return self._read(digest, None)
+        """Return cores that any version stored for `digest`: hints, never a verdict."""
+        cores = list(dict.fromkeys(core for core, _ in self._read(digest)))
+        needed = (c for n, c in enumerate(cores) if not any(later <= c for later in cores[:n]))
+        return tuple(needed)[:_HINTS]
 
-    def store(self, digest: str, core: Iterable[str]) -> None:
+    def store(self, digest: str, core: Iterable[str], seal: Seal = _same) -> None:
         """Store that the formulas of `digest` contradict the hypotheses of `core`.
 
         Where the directory cannot be written nothing is stored: the next run proves again.
         """
         new = frozenset(core)
-        kept = [new, *(old for old in self._read(digest, self._version) if not new <= old)]
-        entry = [self._version, [sorted(core) for core in kept[:_CORES]]]
+        kept = dict.fromkeys([(new, f"{self._version} {seal(new)}"), *self._read(digest)])
+        entry = [(sorted(core), sealed) for core, sealed in list(kept)[:_PROOFS]]
         self._store.write("proofs", f"{ENCODER} {digest}", json.dumps(entry).encode())
 
     def get(self, key: str, kind: type[_Value]) -> _Value | None:
@@ -89,9 +97,6 @@ class Cache:
 
         self._store.write("proofs", f"{self._version} {key}", msgspec.json.encode(result))
 
-    def _read(self, digest: str, version: str | None) -> tuple[frozenset[str], ...]:
+    def _read(self, digest: str) -> list[tuple[frozenset[str], str]]:
         content = self._store.read("proofs", f"{ENCODER} {digest}")
-        if content is None:
-            return ()
-        writer, cores = json.loads(content)
-        return tuple(map(frozenset, cores)) if version in (None, writer) else ()
+        return [(frozenset(core), sealed) for core, sealed in json.loads(content or "[]")]

@@ -22,33 +22,45 @@ def key_of(*parts: object) -> str:
     Fields are enumerated from their classes, so a new field is part of the key without an edit
     here. A value of an unknown type raises `TypeError` instead of being left out.
     """
-    from accordant.diagnostics import Span
+    return Keys().of(*parts)
 
-    known: dict[int, bytes] = {}  # by identity: terms share subterms, and `==` skips some fields
 
-    def digest(value: object) -> bytes:
-        if id(value) in known:
-            return known[id(value)]
-        kind = type(value)
+class Keys:
+    """Computes `key_of` for many immutable structures that share parts."""
+
+    def __init__(self) -> None:
+        from accordant.diagnostics import Span
+
+        self._span = Span
+        # By identity: terms share subterms, and `==` skips some fields. Each value is kept alive.
+        self._known: dict[int, tuple[bytes, object]] = {}
+
+    def of(self, *parts: object) -> str:
+        """Return the key."""
+        return self._digest(parts).hex()
+
+    def _digest(self, value: object) -> bytes:
+        if known := self._known.get(id(value)):
+            return known[0]
+        kind, digest = type(value), self._digest
         fields = getattr(kind, "__struct_fields__", getattr(kind, "__dataclass_fields__", None))
-        if isinstance(value, Span):
+        if kind is self._span:
             content = b""
-        elif value is None or isinstance(value, (str, bytes, int, float)):
-            content = ascii(value).encode()
+        elif fields is not None:
+            content = b"".join([digest(getattr(value, name)) for name in fields])
         elif isinstance(value, (tuple, list)):
             content = b"".join([digest(item) for item in value])
+        elif value is None or isinstance(value, (str, bytes, int, float)):
+            content = (hex(value) if isinstance(value, int) else ascii(value)).encode()
         elif isinstance(value, (set, frozenset)):
             content = b"".join(sorted(map(digest, value)))
         elif isinstance(value, dict):
             content = b"".join([digest(k) + digest(v) for k, v in value.items()])
-        elif fields is not None:
-            content = b"".join([digest(getattr(value, name)) for name in fields])
         else:
             raise TypeError(f"a cache key cannot contain a {kind.__name__}")
-        known[id(value)] = sha256(f"{kind.__name__} ".encode() + content).digest()
-        return known[id(value)]
-
-    return digest(parts).hex()
+        found = sha256(f"{kind.__name__} ".encode() + content).digest()
+        self._known[id(value)] = found, value
+        return found
 
 
 def platform_name() -> str:

@@ -18,6 +18,8 @@ from collections.abc import Iterator
 from itertools import combinations, islice, product
 from typing import Literal
 
+from msgspec.structs import replace
+
 from accordant.cache import Cache, key_of
 from accordant.finite.quorums import evaluate_condition
 from accordant.model.substitute import bound_variables
@@ -84,7 +86,9 @@ def _decide(
     cache: Cache | None,
 ) -> FactResult:
     span = fact.span if fact is not None else quorum.span if quorum is not None else None
-    key = _key(model, kind, name, fact)
+    # The solver is given only what the key has.
+    model = replace(model.without_instances, actions=(), properties=(), facts=())
+    key = key_of(kind, name, fact, quorum, model)
     if cache is not None and cache.find(key, frozenset()) is not None:
         return FactResult(kind, name, FactProved(), span)
     from accordant.prove.counting import Counting, Unsupported
@@ -122,8 +126,3 @@ def _endless(model: Model, fact: Fact) -> Iterator[frozenset[Sort]]:
     )
     for count in range(1, len(things) + 1):
         yield from map(frozenset, combinations(things, count))
-
-
-def _key(model: Model, kind: str, name: str, fact: Fact | None) -> str:
-    """Return a digest of everything that the claim depends on."""
-    return key_of(kind, name, fact, model.sorts, model.quorums, model.assumptions, model.byzantine)

@@ -12,7 +12,7 @@ formulas and the hypotheses together have no model.
 
 All names of variables are canonical (`a1`, `p1`, `c1`, …), so the text of a formula, and the
 digest of that text, do not depend on how the spec names its variables, on spans or on order of
-declaration. This is what the cache's keys are made of.
+declaration. The cache files proofs under these digests.
 """
 
 from __future__ import annotations
@@ -22,6 +22,8 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import assert_never
+
+from msgspec import structs
 
 from accordant.model.forms import (
     instantiate,
@@ -196,11 +198,14 @@ def _with_sources(model: Model, work: Obligations) -> Obligations:
     own = frozenset(model.symbols)
     sources = {p.name: p.formula for p in work.model.properties if symbols_of(p.formula) <= own}
     sources |= {p.name: p.formula for p in model.properties}
+    # The names of assertions have line numbers, which are not to be in the keys of the cache.
+    steps = {action.name: structs.replace(action, assertions=()) for action in model.actions}
 
     def asked(task: Task) -> Task:
         action, name = task.obligation.action, task.obligation.name
         assertions = action.assertions if action is not None else ()
         assumed = tuple(a.formula for a in assertions[: len(task.given)])
+        action = action and steps[action.name]
         if task.obligation.kind == "assertion":
             goal = conjunction(a.formula for a in assertions if a.name == name)
             return replace(task, question=Question(action, (), goal, assumed))

@@ -15,15 +15,17 @@ import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeAlias, Union
 
 from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Crew, Job, Lost, Piece
 
-from accordant.cache import Cache, key_of
-from accordant.model.sorts import ListSort, MapSort
+from accordant.cache import Cache, Seal
+from accordant.cache.keys import Keys
 from accordant.prove.obligations import Obligations, Task, total_digest
+from accordant.prove.theory import Theory
 from accordant.verdict import Obligation, Proved, Unknown
 
 if TYPE_CHECKING:
@@ -106,7 +108,7 @@ def solve(
     axioms = frozenset(axiom.digest for axiom in work.axioms)
     properties = frozenset(property_.digest for property_ in work.properties)
     total = frozenset(total_digest(symbol) for symbol in work.total)
-    shapes = _shapes(work)
+    seal = _seals(work)
 
     def record(index: int, answer: Answer) -> None:
         answers[index] = answer
@@ -115,14 +117,14 @@ def solve(
 
     for index, task in enumerate(work.tasks):
         hypotheses = axioms | properties | total if task.inductive else axioms | total
-        core = cache.find(task.digest + shapes, hypotheses) if cache is not None else None
+        core = cache.find(task.digest, hypotheses, seal(task)) if cache is not None else None
         if core is None:
             open_tasks.append(index)
         else:
             record(index, Answer(task, Proved("cache"), _named(core, names), 0.0))
 
     def near(index: int) -> tuple[frozenset[str], ...]:
-        return cache.near(work.tasks[index].digest + shapes) if cache is not None else ()
+        return cache.near(work.tasks[index].digest) if cache is not None else ()
 
     failed: set[str] = set()
 
@@ -137,7 +139,7 @@ def solve(
             if fails_once and finding.status != "unsat":
                 failed.add(task.obligation.name)
             if finding.status == "unsat" and cache is not None:
-                cache.store(task.digest + shapes, finding.core)
+                cache.store(task.digest, finding.core, seal(task))
             record(index, _answer(task, finding, names))
             if first_failure and finding.status != "unsat":
                 break
@@ -147,13 +149,20 @@ def solve(
     return [answers[index] for index in range(len(work.tasks))]
 
 
-def _shapes(work: Obligations) -> str:
-    """Return the part of a cache key for the columns of lists and maps.
+def _seals(work: Obligations) -> Callable[[Task], Seal]:
+    """Return the seals of proofs. A prover sees a `Theory` and a `Task`, and nothing else.
 
-    Their laws depend on these, and are neither among a task's formulas nor in its core.
+    All of these counts, except the properties outside the core, hints, and names for reports.
     """
-    declared = frozenset(d for d in work.model.sorts if isinstance(d, ListSort | MapSort))
-    return key_of(declared) if declared else ""
+    keys, theory = Keys(), Theory.of(work)
+    common = replace(theory, properties=(), hints=())
+    unnamed = Obligation("assertion", "", None)
+
+    def seal(task: Task, core: frozenset[str]) -> str:
+        used = {keys.of(replace(p, name="")) for p in theory.properties if p.digest in core}
+        return keys.of(common, replace(task, obligation=unnamed, given=()), used)
+
+    return lambda task: partial(seal, task)
 
 
 def _names(work: Obligations) -> dict[str, str]:
@@ -192,7 +201,6 @@ def _findings(
     if not indices:
         return
     from accordant.prove.hints import HintedProver
-    from accordant.prove.prover import Theory
     from accordant.prove.worker import Setup
 
     theory = Theory.of(work)
