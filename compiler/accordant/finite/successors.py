@@ -22,7 +22,7 @@ from accordant.finite.indexes import Indexes
 from accordant.finite.initial import Initial
 from accordant.finite.inputs import StructuredInputs, Values, assignments
 from accordant.finite.integers import canonical
-from accordant.finite.ranges import collection_sorts, each_row, size_of
+from accordant.finite.ranges import computed_sorts, each_row, size_of
 from accordant.finite.rigid import rigid_structure, sized_carriers
 from accordant.finite.stepping import Change, Guard, Updates
 from accordant.finite.structure import Row, Structure, Value
@@ -271,7 +271,8 @@ def initial_structure(model: Model, rigid: Structure) -> Structure:
         if update.value == FALSE:  # as histories are, which can have very many rows
             relations[update.symbol] = frozenset()
             continue
-        if not collection_sorts(model).keys().isdisjoint(update.symbol.arguments):
+        computed = not computed_sorts(model).isdisjoint(update.symbol.arguments)
+        if computed and update.symbol.result == BOOL:  # its rows need not be within the ranges
             relations[update.symbol] = frozenset(
                 machine(model).initial.below(rigid, update.symbol, ())
             )

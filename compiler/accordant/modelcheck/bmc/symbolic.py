@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial, reduce
 from itertools import combinations, product
-from typing import Any, Self
+from typing import Any, Self, TypeAlias
 
 from accordant.deadline import Deadline
 from accordant.finite.bounds import contributes
@@ -58,6 +58,12 @@ from accordant.modelcheck.bmc.symbolic_collections import CellGrounder
 from accordant.modelcheck.bmc.symbolic_collections import plain as plain
 from accordant.modelcheck.bmc.symbolic_domains import Domains, changes
 from accordant.modelcheck.scope import Scope
+
+_Keys: TypeAlias = Callable[[int], Sequence[Node]]
+
+
+def _both(one: _Keys, other: _Keys, column: int) -> list[Node]:
+    return [*one(column), *other(column)]
 
 
 class SymbolicGrounder(CellGrounder):
@@ -119,6 +125,7 @@ class SymbolicGrounder(CellGrounder):
                 state.add(symbol)
             else:
                 state._add_free(symbol, partial(initial.cell, symbol))
+                state.keys[symbol] = partial(_both, state.keys[symbol], initial.keys[symbol])
         self.circuit.require(state.one_value_each(finite))
         shapes = [
             uniqueness(symbol) for symbol in mutable if symbol.unique and symbol not in finite
@@ -233,11 +240,11 @@ class SymbolicGrounder(CellGrounder):
         carriers = with_ranges(self.model, {s: c for s, c in self.carriers.items() if s != BOOL})
 
         def read(symbol: Symbol, table: Mapping[Row, Value]) -> None:
-            values = dict(self._entries(symbol, self.free_cells(symbol), False))
+            values = {**table, **dict(self._entries(symbol, self.free_cells(symbol), False))}
             if symbol.result == BOOL:
                 relations[symbol] = frozenset(row for row, holds in values.items() if holds)
             else:
-                functions[symbol] = canonical(symbol, {**table, **values})
+                functions[symbol] = canonical(symbol, values)
 
         for symbol in (s for s in self.model.symbols if not s.mutable):
             read(symbol, dict(self._entries(symbol, self._defaults.get(symbol, {}), True)))
@@ -245,7 +252,8 @@ class SymbolicGrounder(CellGrounder):
         if not self.is_arbitrary:
             return initial
         for symbol in (s for s in self.model.symbols if s.mutable):
-            read(symbol, initial.functions.get(symbol, {}))
+            rows = dict.fromkeys(initial.relations.get(symbol, ()), True)
+            read(symbol, initial.functions.get(symbol, rows))
         return Structure(carriers, relations, functions)
 
     def _entries(
