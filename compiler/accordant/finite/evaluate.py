@@ -1,8 +1,8 @@
 """What a term means in a finite structure: the reference evaluator.
 
-It follows the definition of truth word for word, by recursion and with whole carriers for
-every quantifier, so that it can be checked by reading it. It is slow on purpose. `compiled`
-computes the same values quickly, and tests hold it to this one.
+It follows the definition of truth by recursion, so that it can be checked by reading it. Its one
+shortcut is to skip assignments of a quantifier whose first values already decide the body.
+`compiled` computes the same values quickly, and tests compare it with this one.
 
 Variables over integers, lists and maps are guarded (see `integers` and `bounds`), so any set that
 contains the values that matter will do as their carrier.
@@ -107,7 +107,7 @@ def evaluate(term: Term, structure: Structure, environment: Mapping[Var, Value])
             holds = evaluate(condition, structure, environment)
             return evaluate(then if holds else otherwise, structure, environment)
         case Quantified(kind=kind, body=body):
-            inner = environments(term, structure, environment)
+            inner = environments(term, structure, environment, pruned=True)
             cases = (bool(evaluate(body, structure, one)) for one in inner)
             return all(cases) if kind == "forall" else any(cases)
         case Number(value=number):
@@ -118,13 +118,13 @@ def evaluate(term: Term, structure: Structure, environment: Mapping[Var, Value])
         case AtMost(left=left, right=right):
             return _integer(left, structure, environment) <= _integer(right, structure, environment)
         case Sum(body=body):
-            inner = environments(term, structure, environment)
+            inner = environments(term, structure, environment, pruned=True)
             return sum(_integer(body, structure, one) for one in inner)
         case Operation(arguments=arguments):
             values = [evaluate(argument, structure, environment) for argument in arguments]
             return _operate(term, values, structure)
         case Join(variables=variables, body=body):
-            inner = environments(term, structure, environment)
+            inner = environments(term, structure, environment, pruned=True)
             bodies = {tuple(e[v] for v in variables): evaluate(body, structure, e) for e in inner}
             return operations.join(first_value(structure.carriers, term.sort), bodies)
     assert_never(term)
@@ -162,21 +162,66 @@ def _integer(term: Term, structure: Structure, environment: Mapping[Var, Value])
 
 
 def environments(
-    binder: Quantified | Sum | Join, structure: Structure, environment: Mapping[Var, Value]
+    binder: Quantified | Sum | Join,
+    structure: Structure,
+    environment: Mapping[Var, Value],
+    pruned: bool = False,
 ) -> Iterator[dict[Var, Value]]:
-    """Yield the environment with each assignment to the variables of a binder."""
+    """Yield the environment with each assignment to the variables of a binder.
+
+    `pruned`: without some that are no witness or counterexample, or add nothing to a sum.
+    """
     variables = tuple(dict.fromkeys(binder.variables))
     outer = {v: value for v, value in environment.items() if v not in variables}
     body = binder.body
-    if not any(_is_guarded(structure, variable.sort) for variable in variables):
-        return ({**outer, **one} for one in assignments(structure, variables))
-    body = rename(body, numbered("inner "), {})  # so that no variable shadows another
+    if any(_is_guarded(structure, variable.sort) for variable in variables):
+        taken = {variable.name for variable in (*outer, *variables)}
+        body = rename(body, numbered("inner ", taken), {})  # so that no variable shadows another
     if isinstance(binder, Quantified):
         deciding = body if binder.kind == "exists" else Not(body)
     else:
         deciding = contributes(body)
     domains = [_domain(v, (body,), deciding, structure, outer, frozenset()) for v in variables]
-    return ({**outer, **dict(zip(variables, row, strict=True))} for row in product(*domains))
+
+    def extended(known: dict[Var, Value], number: int) -> Iterator[dict[Var, Value]]:
+        if number == len(variables):
+            yield known
+        elif not (pruned and number) or _decided(deciding, structure, known) is not False:
+            for value in domains[number]:
+                yield from extended({**known, variables[number]: value}, number + 1)
+
+    return extended(outer, 0)
+
+
+def _decided(formula: Term, structure: Structure, known: Mapping[Var, Value]) -> bool | None:
+    """Return the value that a formula has whatever its other variables are; None if not evident."""
+    match formula:
+        case Not(operand=operand):
+            value = _decided(operand, structure, known)
+            return None if value is None else not value
+        case Implies(left=left, right=right):
+            return _decided(Or((Not(left), right)), structure, known)
+        case Ite(condition=test, then=then, otherwise=otherwise):
+            return _decided(Or((And((test, then)), And((Not(test), otherwise)))), structure, known)
+        case And(operands=operands) | Or(operands=operands):
+            deciding, values = isinstance(formula, Or), set()
+            for operand in operands:
+                values.add(_decided(operand, structure, known))
+                if deciding in values:
+                    return deciding
+            return None if None in values else not deciding
+    if free_variables(formula) <= known.keys():
+        return bool(evaluate(formula, structure, known))
+    if isinstance(formula, Quantified):  # no sort is empty
+        outer = {v: value for v, value in known.items() if v not in formula.variables}
+        return _decided(formula.body, structure, outer)
+    if isinstance(formula, Apply) and formula.symbol.mutable:
+        given = {
+            i: known[a] for i, a in enumerate(formula.arguments) if type(a) is Var and a in known
+        }
+        rows = structure.relations[formula.symbol]
+        return None if any(all(r[i] == given[i] for i in given) for r in rows) else False
+    return None
 
 
 def _is_guarded(structure: Structure, sort: Sort) -> bool:

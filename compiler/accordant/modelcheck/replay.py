@@ -1,7 +1,6 @@
-"""Replaying executions in the evaluator: the check on what the solvers found.
+"""Replaying executions in the compiled evaluator, while searches read and shorten them.
 
-A solver's answer is shown only if the evaluator, which shares nothing with the encodings,
-takes the same steps and sees the same violation.
+The reference evaluator checks the finished ones: see `confirm`.
 """
 
 from __future__ import annotations

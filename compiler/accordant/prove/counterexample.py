@@ -35,6 +35,7 @@ from accordant.model.term import BOOL, Symbol, Term, Var
 from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
 from accordant.modelcheck.replay import ReplayError, is_initial, take
 from accordant.modelcheck.scope import Scope, is_single, uniform_scopes, with_parameters
 from accordant.prove.obligations import uses_sums
@@ -69,7 +70,7 @@ def goal_of(model: Model, obligation: Obligation) -> Term:
 
 
 def refutes(context: Context, obligation: Obligation, found: Counterexample) -> bool:
-    """Whether the evaluator agrees that `found` refutes the obligation."""
+    """Whether the compiled evaluator agrees that `found` refutes the obligation."""
     model, before = context.model, found.before
     compiled = machine(model)
     goal = goal_of(model, obligation)
@@ -97,6 +98,21 @@ def refutes(context: Context, obligation: Obligation, found: Counterexample) -> 
         and after.fingerprint() == found.after.fingerprint()
         and not compiled.compile(goal)(after)
     )
+
+
+def _confirmed(context: Context, obligation: Obligation, found: Counterexample) -> Counterexample:
+    """Return a finished counterexample, after the reference evaluator has checked it too."""
+    arguments = None
+    if found.step is None:
+        confirm_initial(context.model, found.before)
+    else:
+        for hypothesis in context.hypotheses:
+            confirm(f"{hypothesis.name} before the step", True, hypothesis.formula, found.before)
+        confirm_step(context.model, found.before, found.step, found.after)
+        arguments = found.step.arguments if found.after is None else None
+    goal, state = goal_of(context.model, obligation), found.after or found.before
+    confirm(f"the violation of {obligation.name}", False, goal, state, arguments)
+    return found
 
 
 def is_total(model: Model, structure: Structure) -> bool:
@@ -163,7 +179,9 @@ class CounterexampleFinder:
                 # The evaluator counts things: it knows of larger quorums that this state lacks.
                 return None
             raise ReplayError(f"a counterexample to {obligation.name} does not replay")
-        return structs.replace(found, real=not scope.free_quorums)
+        return _confirmed(
+            self.context, obligation, structs.replace(found, real=not scope.free_quorums)
+        )
 
     def independent(self, names: Iterable[str], seconds: float = 5.0) -> frozenset[str]:
         """Return those of the properties that a small state breaks in which all others hold."""
@@ -426,7 +444,7 @@ def minimise(
 
     best = found
     if obligation.kind == "initial":
-        return best
+        return _confirmed(context, obligation, best)
     progress = True
     while progress and deadline.remaining > 0:
         progress = False
@@ -440,7 +458,7 @@ def minimise(
     relations = [s for s in context.model.symbols if s.mutable and s.result == BOOL]
     for symbol in sorted(relations, key=lambda s: -len(found.before.relations[s])):
         best = _with_fewer_rows(best, symbol, attempt, deadline)
-    return best
+    return _confirmed(context, obligation, best)
 
 
 def _with_fewer_rows(
