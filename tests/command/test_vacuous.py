@@ -52,7 +52,7 @@ def test_the_other_commands_refuse_a_vacuous_spec():
 def test_the_editor_shows_vacuity():
     _, report = verified(CONTRA.read_text())
     assert whole(report).startswith("vacuous: there is no initial state")
-    assert verdicts(report)["one"].title != "proved"
+    assert verdicts(report)["one"].title == "proved, but see the first line"
 
 
 def test_one_selected_pytest_item_fails_on_a_vacuous_spec():

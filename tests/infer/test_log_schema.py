@@ -131,7 +131,7 @@ def test_the_advisor_names_a_minimal_set_of_hypotheses():
 
 def statuses(text):
     model = compile_source(Source("rounds.accord", text)).model
-    report = verify(model, VerifyOptions(search=False, instances=False, advisor=needs))
+    report = verify(model, VerifyOptions(instances=False, advisor=needs))
     return {result.property.name: result for result in report.properties}
 
 
@@ -143,8 +143,7 @@ def test_safety_is_a_corollary_of_the_invariants():
 
 def test_a_corollary_of_a_false_invariant_is_not_proved():
     results = statuses(COUNTER.replace("heard := r", "heard := r.next"))
-    assert results["heard_before"].status != "proved"
-    assert results["not_ahead"].status != "proved"
+    assert results["heard_before"].status == results["not_ahead"].status == "refuted"
 
 
 def test_two_properties_do_not_follow_from_each_other():

@@ -86,6 +86,9 @@ def test_logs_are_proved_from_safety_alone(path):
 def test_the_inferred_proof_does_not_hold_of_a_broken_protocol():
     found = infer(bare(WHOLE_LOGS).model)
     broken = bare(WHOLE_LOGS, " and log[length - 1].term = term", "")
-    report = verify(extended(broken, found.invariants).model, replace(CHECK, timeout=20.0))
-    assert report.properties[0].property.name == "agreement"
-    assert report.properties[0].status != "proved"
+    report = verify(extended(broken, found.invariants).model, replace(CHECK, timeout=150.0))
+    assert report.status == "not inductive"
+    assert (report.properties[0].property.name, report.properties[0].status) == (
+        "agreement",
+        "unknown",
+    )

@@ -87,9 +87,8 @@ def test_a_pipeline_is_a_transaction(client: Any) -> None:
         replies = pipeline.set("a", 1).incr("a").get("a").ping().ttl("a").execute()
     assert replies == [True, 2, b"2", True, -1]
     with client.pipeline(transaction=False) as pipeline:
-        for number in range(3000):
+        for _ in range(3000):
             pipeline.incr("n")
-            assert number >= 0
         assert pipeline.execute() == list(range(1, 3001))
 
 

@@ -75,7 +75,7 @@ invariant nothing: forall n: Node, v: Value: v not in n.kept
 """.replace("ghost seen: bool\n", "").replace(" or not seen", " or n != n")
     )
     assert statuses(report)["nothing"] == "refuted"
-    assert statuses(report)["consequence"] != "proved"
+    assert statuses(report)["consequence"] == "refuted"
 
 
 def test_what_has_no_need_of_an_invariant_that_fails_is_proved() -> None:
@@ -158,7 +158,13 @@ safety ordered: forall n: Node: n.low <= n.high
     assert statuses(held) == {"ordered": "proved", "assert at line 9": "proved"}
     broken = report_on(text.replace("{relation}", "!="), search_seconds=4.0)
     assert statuses(broken)["assert at line 9"] == "refuted"
-    assert statuses(broken)["ordered"] != "proved"
+    ordered = next(result for result in broken.properties if result.property.name == "ordered")
+    (step,) = (
+        result.verdict
+        for result in broken.obligations
+        if (result.obligation.kind, result.obligation.name) == ("preserved", "ordered")
+    )
+    assert (ordered.status, type(step)) == ("unknown", Refuted)  # true, but not inductive
 
 
 def test_a_failure_that_needs_more_than_three_elements_is_still_shown() -> None:
@@ -274,8 +280,8 @@ def test_a_refuted_fact_with_the_name_of_a_quorum_is_not_used() -> None:
     """What is claimed of the quorum, that there is one, is proved under the same name."""
     for only in ((), ("halves_meet",)):
         report = report_on(HALVES, only=only)
-        assert statuses(report)["halves_meet"] != "proved"
-        assert report.status != "proved"
+        assert statuses(report)["halves_meet"] == "refuted"
+        assert report.status == "refuted"
 
 
 def test_no_proof_is_told_without_what_it_takes_of_the_quorums() -> None:
@@ -304,7 +310,8 @@ def test_a_fact_holds_where_there_is_no_quorum_and_says_nothing_there() -> None:
     verdicts = {(fact.kind, fact.name): fact.verdict for fact in report.facts}
     assert verdicts["fact", "two"] == FactProved()
     assert isinstance(verdicts["available", "Big"], FactRefuted)
-    assert statuses(report)["two_nodes"] != "proved"
+    assert statuses(report)["two_nodes"] == "unknown"  # no cluster of one node has a quorum
+    assert report.status == "refuted"
     few = report_on(BIG.replace("size >= 3", "size >= 1"))
     assert isinstance(few.facts[0].verdict, FactRefuted)
     assert (

@@ -40,7 +40,7 @@ def verdicts(report: Data) -> dict[str, Verdict]:
     ]
     return {
         result["name"]: Verdict(
-            "proved, but see the first line" if hollow and title == "proved" else title,
+            "proved, but see the first line" if hollow and result["status"] == "proved" else title,
             _execution(result, title),
         )
         for result in results
