@@ -158,7 +158,9 @@ def test_with_clocks_a_lost_timer_is_found_before_its_deadline():
     class CancelsOnGrant(Wrapped):
         def handle(self, src, body):
             super().handle(src, body)
-            if body["type"] == "Grant":
+            if body["type"] in ("Acquire", "Release"):
+                self.wanted = body["type"] == "Acquire"
+            if body["type"] == "Grant" and getattr(self, "wanted", False):
                 self.node.cancel_timer("renewal")
 
     play = {"Client": partial(CancelsOnGrant, accordant.load("timed_lease"))}

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import shlex
 import time
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Final
 
+from accordant_runtime.checking.coverage import Coverage, handlers, unfired
 from accordant_runtime.contract import Module
 from accordant_runtime.membership import by_role, make_cluster, parameters
 from accordant_runtime.playing.campaign import (
@@ -61,6 +63,7 @@ class ModelBasedTest:
         self._call, self._path, self._model = call, path, model
         self._cast = Cast(module, players, timeout or TIMEOUT)
         self._invariants, self._omissions = invariants, omissions
+        self._coverage, self._timeouts = Coverage(), Counter[str]()
         self._started = time.perf_counter()
         self._report = PlayReport({name: str(code) for name, code in self._cast.players.items()})
         self._command = ["accordant", "simulate", str(path)]
@@ -98,6 +101,8 @@ class ModelBasedTest:
                     report.failure = run
                     break
             self._measure()
+            if report.verdict == "no violation":
+                report.unchecked, report.plan = self._unchecked(), plan
             if report.failure is not None:
                 advance = partial(self._call.advance, 0, None, "shrinking the failure")
                 short = shrunk(self._monitor, report.failure, advance)
@@ -167,7 +172,20 @@ class ModelBasedTest:
     def _count(self, run: Played) -> Played:
         self._report.runs += 1
         self._report.steps += len(run.schedule.steps)
+        self._coverage.add(self._monitor.coverage)
+        self._timeouts.update(run.timeouts)
         return run
+
+    def _unchecked(self) -> dict[str, str]:
+        """Return what could not have failed in any run, by name, each with the reason."""
+        found = unfired(self._timeouts) | self._coverage.unchecked(self._model)
+        for name in self._cast.players:
+            nodes = {node: role for node, role in self._played.items() if name in (node, role)}
+            actions = (a for a in handlers(self._model) if a.role in nodes.values())
+            shows = any(e.kind in ("send", "output") for a in actions for e in a.effects)
+            if shows and self._omissions and self._monitor.visible.isdisjoint(nodes):
+                found[name] = "its code never sent or output anything, and omissions are allowed"
+        return found
 
     def _measure(self) -> None:
         branches, report = self._monitor.branches, self._report
@@ -212,8 +230,9 @@ class ModelBasedTest:
                 () if failure is None else step_lines(module, failure.schedule),
                 seed=report.seed,
                 invariants=self._invariants,
-                handled=verdict in ("no violation", "violation"),
+                handled=verdict in ("no violation", "violation") or bool(report.unchecked),
                 why=why,
+                unchecked=report.unchecked,
             )
 
         def data() -> Mapping[str, object]:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from accordant_runtime.checking import CheckingError
+from accordant_runtime.checking.coverage import unfired
 from accordant_runtime.codec import Json
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import ConfigError
@@ -44,7 +45,12 @@ from accordant.report.ci.outcome import Outcome
 from accordant.report.html.document import Part
 from accordant.report.json.simulate import campaign_data
 from accordant.report.text.plurals import plural
-from accordant.report.text.simulate import campaign_lines, failure_lines, step_lines
+from accordant.report.text.simulate import (
+    campaign_lines,
+    failure_lines,
+    step_lines,
+    unchecked_lines,
+)
 
 if TYPE_CHECKING:
     from accordant_runtime.playing.cast import Player
@@ -216,8 +222,11 @@ def _result(
             saved = None
     verdict: Verdict = "no violation" if result.handled else "nothing checked"
     verdict = verdict if broken is None else "violation"
-    data = campaign_data(module, model, result, broken, saved, verdict)
+    unchecked = _unchecked(module, model, result) if verdict == "no violation" else {}
+    verdict = "unknown" if unchecked else verdict
+    data = {**campaign_data(module, model, result, broken, saved, verdict), "unchecked": unchecked}
     text = joined(campaign_lines(module, model, result, verdict, plan.check))
+    text += joined(unchecked_lines(unchecked, plan))
     if broken is not None:
         text += joined(failure_lines(module, named, broken, saved))
 
@@ -233,6 +242,7 @@ def _result(
             seed=seed,
             invariants=plan.invariants,
             handled=result.handled > 0,
+            unchecked=unchecked,
         )
 
     part = partial(_part, one, module, plan, data, broken)
@@ -246,6 +256,14 @@ def _result(
         schedule=shrunk,
         _views=Views(lambda: text, lambda: data, outcomes, part),
     )
+
+
+def _unchecked(module: Module, model: Model | None, result: CampaignResult) -> dict[str, str]:
+    """Return what could not have failed in any seed, by name, each with the reason."""
+    found = unfired(result.timeouts) | ({} if model is None else result.coverage.unchecked(model))
+    if mixture_of(module) is not None and not result.faults.get("upgrades"):
+        found["the upgrade"] = "no node changed its version"
+    return found
 
 
 def _broken(

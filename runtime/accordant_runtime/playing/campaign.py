@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from random import Random
 from typing import Final
 
@@ -36,20 +36,22 @@ _SEARCH_WHILE_SHRINKING: Final = 500
 class Played:
     """One run: the steps that were taken, with their answers, and its first violation.
 
-    If `undecided`, the search for an explanation of the last step ran out.
+    If `undecided`, the search for an explanation of the last step ran out. `timeouts` is as in a
+    `Run`, and empty for a schedule.
     """
 
     schedule: Schedule
     violation: Violation | None
     undecided: bool = False
     skipped: int = 0
+    timeouts: Mapping[str, int] = field(default_factory=dict)
 
 
 def play_seed(monitor: PlayedMonitor, plan: Plan, seed: int) -> Played:
     """Simulate one seed."""
     monitor.random = Random(f"{seed}:played answers")
     run = simulate_seed(plan, monitor.cast.module, seed, monitor, record=True)
-    return _played(monitor, run.schedule, run.failed)
+    return replace(_played(monitor, run.schedule, run.failed), timeouts=run.timeouts)
 
 
 def play_schedule(monitor: PlayedMonitor, schedule: Schedule) -> Played:

@@ -23,6 +23,7 @@ from accordant.model.term import BOOL, Symbol, Var
 
 from accordant_runtime.checking.abstraction import Foreign, Move
 from accordant_runtime.checking.actions import event_shapes, picked
+from accordant_runtime.checking.coverage import event_of
 from accordant_runtime.checking.effects import Occurrence
 from accordant_runtime.checking.monitor import Monitor
 from accordant_runtime.contract import Effects, Message, Module, NodeId, Role, links
@@ -97,7 +98,8 @@ class PlayedMonitor(Monitor):
     `application` answers their questions, with `random`; `answers` has these for each of their
     steps in the run. If `undecided`, the violation is a step for which the search ran out. Over all
     runs, `handled` counts by role the played steps that ran a handler, and `branches` has their
-    coverage. `unobserved` says which timeouts were left to private timers in vain.
+    coverage. `unobserved` says which timeouts were left to private timers in vain. `visible` has
+    the nodes that have sent or output anything.
     """
 
     def __init__(
@@ -113,6 +115,7 @@ class PlayedMonitor(Monitor):
         self.cast = cast
         self.branches = Branches(self._machine, roles)
         self.handled = Counter[str]()
+        self.visible: set[NodeId] = set()
         self.application: Application | None = None
         self.random = Random(0)
         self.search = SEARCH
@@ -214,6 +217,8 @@ class PlayedMonitor(Monitor):
             self.branches.reached.update(*(entry.reached for entry in entries))
             for entry in entries:
                 role = self._roles[node]
+                if entry.behaviour.done:
+                    self.visible.add(node)
                 for name in entry.timers.awaited:
                     self._awaited_timeouts[f"{role}.{name}"] += entry.behaviour.private_timeout
                 self._shown_timeouts.update(f"{role}.{name}" for name in entry.timers.shown)
@@ -412,6 +417,8 @@ class PlayedMonitor(Monitor):
             shown = set(_leaves([one.fields for one in entry.behaviour.done]))
             ordered = [v for v in picked(action) if v.sort in self.model.orders]
             hidden = [v for v in ordered if option.arguments[v] not in shown]
+        if (action is None or action.skips) and not _is_private(entry.step):
+            self.coverage.ignored.update({event_of(a) for a, _ in self._candidates(entry.step)})
         entry.open = len(options) > 1 or bool(hidden)
         self._apply(entry, len(log) - 1, option, checked=True)
         for variable in hidden:  # later picks need values above it

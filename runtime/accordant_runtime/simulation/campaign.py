@@ -108,7 +108,7 @@ class CampaignResult:
     `ignored` were ignored. `busy` is the time that the workers simulated, added up, `seconds`
     that of the whole campaign. `outputs` counts outputs by name, `reached` the runs with any.
     `faults` counts what was injected by kind. `found` is in the order of seeds. `coverage` says
-    which handlers took a step, if runs were checked.
+    which handlers took a step, if runs were checked. `timeouts` is as in a `Run`.
     """
 
     seeds: int
@@ -122,6 +122,7 @@ class CampaignResult:
     faults: Mapping[str, int]
     found: tuple[Found, ...]
     coverage: Coverage = field(default_factory=Coverage)
+    timeouts: Mapping[str, int] = field(default_factory=dict)
 
     @property
     def handled(self) -> int:
@@ -159,6 +160,7 @@ class _Chunk:
     faults: Counter[str] = field(default_factory=Counter)
     found: list[Found] = field(default_factory=list)
     coverage: Coverage = field(default_factory=Coverage)
+    timeouts: Counter[str] = field(default_factory=Counter)
     lines: dict[int, tuple[str, ...]] = field(default_factory=dict)
 
 
@@ -210,6 +212,7 @@ def run_campaign(
         faults=dict(total.faults),
         found=tuple(found),
         coverage=total.coverage,
+        timeouts=dict(sorted(total.timeouts.items())),
     )
 
 
@@ -221,6 +224,7 @@ def _add(total: _Chunk, chunk: _Chunk) -> None:
     total.outputs += chunk.outputs
     total.reached += chunk.reached
     total.faults += chunk.faults
+    total.timeouts.update(chunk.timeouts)  # keeps the zeros
     total.found += chunk.found
     total.coverage.add(chunk.coverage)
 
@@ -388,6 +392,7 @@ def _run_seed(
     chunk.outputs.update(names[type(told.output)] for told in run.outputs)
     chunk.reached += bool(run.outputs)
     chunk.faults.update(run.faults)
+    chunk.timeouts.update(run.timeouts)
     if monitor is not None:
         chunk.coverage.add(monitor.coverage)
     violation = _violation(run, monitor)

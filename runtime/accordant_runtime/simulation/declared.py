@@ -198,6 +198,13 @@ class DeclaredWorld(VirtualWorld):
             time = self.now + self.clocks.until(node.id, deadline)
             self.schedule(time, TIMEOUT, node, effect.timer, number)
 
+    def due(self, timeout: Event) -> int:
+        """Return the time at which a running timer fires, at the present rate of its clock."""
+        time, _, _, node, timer, _ = timeout
+        if self.clocks is None:
+            return time
+        return self.now + self.clocks.until(node.id, self._deadlines[node.id, timer])
+
     def _schedule_pause(self) -> None:
         wait = self._timing.expovariate(1.0) * self._faults.pause_interval * 1000
         self.schedule(self.now + 1 + int(wait), PAUSE)
@@ -220,7 +227,8 @@ class DeclaredWorld(VirtualWorld):
         if (threshold := self._thresholds.draw(node.code, clocks.now(node.id), random)) is not None:
             length = clocks.until(node.id, (threshold + random.choice(_AROUND)) * NANOSECONDS)
         if length > _LONGEST_ALONE or random.random() < 0.3:
-            self._stall(self.now + length)
+            self.stall(self.now + length)
+            self.schedule(self.now + length, TICK)
             if random.random() < 0.7:
                 return
             length += extra
@@ -231,12 +239,3 @@ class DeclaredWorld(VirtualWorld):
         running = (DELIVER, TIMEOUT, RESTART, HEAL) if repairs else (DELIVER, TIMEOUT)
         self.heap[:] = [e if e[2] in running else (e[0] + length, *e[1:]) for e in self.heap]
         heapify(self.heap)
-
-    def _stall(self, end: int) -> None:
-        """Let nothing happen before `end`. Timers keep their deadlines; all else is postponed."""
-        self.heap[:] = [
-            (max(e[0], end + self.latency()) if e[2] == TIMEOUT else e[0] + end - self.now, *e[1:])
-            for e in self.heap
-        ]
-        heapify(self.heap)
-        self.schedule(end, TICK)

@@ -46,6 +46,7 @@ class Faults:
     swarm: bool = False  # each run has a weather of its own, see `weather`
     pause_interval: int = 0  # from one pause to the next; only in modules with clocks
     pause_range: tuple[int, int] = (10, 500)  # of a pause that does not end at a threshold
+    jumps: bool = False  # time jumps to timers that would not fire within the run
 
     def __post_init__(self) -> None:
         for name in ("loss", "duplication", "delay", "torn", "skew"):
@@ -129,7 +130,9 @@ DEFAULT_FAULTS: Final = Faults(
     skew=0.1,
     swarm=True,
     pause_interval=300,
+    jumps=True,
 )
 """All faults on, more or less of each from run to run."""
 
-PRESETS: Final[Mapping[str, Faults]] = {"none": NO_FAULTS, "default": DEFAULT_FAULTS}
+PRESETS: Final[Mapping[str, Faults]] = {"none": Faults(jumps=True), "default": DEFAULT_FAULTS}
+"""The choices of `accordant simulate --faults`; every timer gets its turn in both."""

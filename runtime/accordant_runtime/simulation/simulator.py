@@ -13,7 +13,7 @@ they relate to what was proved, is told in docs/simulator.md.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from heapq import heappop
 from random import Random
@@ -46,6 +46,7 @@ from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.observer import Observer, Witness
 from accordant_runtime.simulation.record import Record, steps_of
 from accordant_runtime.simulation.rollout import Rollout, with_first_versions
+from accordant_runtime.simulation.turns import Turns
 from accordant_runtime.simulation.workload import (
     Application,
     RandomApplication,
@@ -100,7 +101,8 @@ class Run:
     `steps` are handler calls, of which `ignored` were ignored; `time` is the virtual time at
     the end in microseconds. `faults` counts what was injected, by kind. `records` is empty
     unless the run was recorded. `failed` is the `assert` of the code that failed in the last step
-    and ended the run, if one did.
+    and ended the run, if one did. `timeouts` says how often each `Role.timer` that was armed has
+    come due.
     """
 
     seed: int
@@ -113,6 +115,7 @@ class Run:
     schedule: Schedule
     nodes: Mapping[NodeId, Role | None]
     failed: FailedAssertion | None = None
+    timeouts: Mapping[str, int] = field(default_factory=dict)
 
 
 def simulate(
@@ -188,7 +191,7 @@ class Simulation:
         self._chaos = Random(f"{seed}:chaos")
         self._clients = Random(f"{seed}:clients")
         self._answers = Random(f"{seed}:answers")
-        self._skew = faults.skew
+        self._skew, self._jumps = faults.skew, faults.jumps
         try:
             check_shared(module, cluster)
         except ValueError as error:
@@ -243,10 +246,16 @@ class Simulation:
         heap, pop = world.heap, heappop
         declared, observer = self._declared, witness.observer
         watching = witness.watching or declared is not None
-        end = (1 << 62) if duration is None else duration * 1000
+        end = (1 << 1000) if duration is None else duration * 1000
+        random = Random(f"{self._seed}:turns")
+        turns = Turns(self._module, world, random, steps, end, enabled=self._jumps)
         taken, ignored, idle = 0, 0, 0
         effects: Effects | None
         while heap and taken < steps:
+            if taken >= turns.due:
+                turns.poll(taken)
+            elif idle == turns.patience:
+                turns.wake()
             event = pop(heap)
             time, _, kind, node, content, about = event
             idle += 1
@@ -266,6 +275,8 @@ class Simulation:
                 if effects is None and not self._failed:
                     continue  # the role has no such handler
             else:
+                if kind == TIMEOUT and not turns.fires(node, content, about):
+                    continue
                 handled = _handled(kind, node.id, content, about) if watching else None
                 if observer is not None and handled is not None and self._put_off(event, handled):
                     continue
@@ -305,7 +316,7 @@ class Simulation:
                     carry_out(node, effects)
         if observer is not None:
             observer.end()
-        return self._result(taken, ignored)
+        return self._result(taken, ignored, turns.timeouts())
 
     def _begin(self) -> None:
         """Schedule what happens by itself: first starts, the first request, the first faults."""
@@ -320,7 +331,7 @@ class Simulation:
         self._schedule_request()
         self._mishaps.begin()
 
-    def _result(self, taken: int, ignored: int) -> Run:
+    def _result(self, taken: int, ignored: int, timeouts: Mapping[str, int]) -> Run:
         """Return the run; what is still stored is told, as it would be when the nodes are back."""
         world, records = self._world, self._witness.records
         for node in self._nodes.values():
@@ -342,6 +353,7 @@ class Simulation:
             ),
             nodes={node.id: node.code if node.up else None for node in self._nodes.values()},
             failed=self._failed,
+            timeouts=timeouts,
         )
 
     def _unpacked(self, told: Told) -> Told:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from heapq import heappush
+from heapq import heapify, heappush
 from itertools import count
 from random import Random
 from typing import Any, Final, Literal, TypeAlias
@@ -72,6 +72,7 @@ class VirtualWorld:
         "nodes",
         "now",
         "outputs",
+        "stalled",
         "stores",
         "volatile",
         "witness",
@@ -91,6 +92,7 @@ class VirtualWorld:
         self.volatile = volatile
         self.nodes = nodes
         self.now = 0
+        self.stalled = 0  # the part of the time in which no node ran
         self.heap: list[Event] = []
         self.outputs: list[Told] = []
         self.witness = witness
@@ -128,6 +130,31 @@ class VirtualWorld:
     def latency(self) -> int:
         """Draw how long a message travels."""
         return self._latencies[int(self._random() * TABLE_SIZE)]
+
+    def stall(self, end: int) -> None:
+        """Let nothing happen before `end`. Timers keep their deadlines; all else is postponed."""
+        self.heap[:] = [
+            (max(e[0], end + self.latency()) if e[2] == TIMEOUT else e[0] + end - self.now, *e[1:])
+            for e in self.heap
+        ]
+        heapify(self.heap)
+        self.stalled += end - self.now
+
+    def jump(self, timeout: Event) -> None:
+        """Stall until a timer is due. It goes first, so that no other step can restart it."""
+        self.heap[:] = [
+            e
+            for e in self.heap
+            if e is not timeout and (e[2] != TIMEOUT or e[3].timers.get(e[4]) == e[5])
+        ]
+        end = self.due(timeout)
+        self.stall(end)
+        heappush(self.heap, (end, -1, *timeout[2:]))
+        self.counts["jumps"] = self.counts.get("jumps", 0) + 1
+
+    def due(self, timeout: Event) -> int:
+        """Return the time at which a running timer fires."""
+        return timeout[0]
 
     # --- effects -----------------------------------------------------------------------------
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -129,13 +129,16 @@ def of_simulation(
     invariants: bool = True,
     handled: bool = True,
     why: str = "no node took a step",
+    unchecked: Mapping[str, str] | None = None,
 ) -> list[Outcome]:
     """Return the outcomes of `simulate`.
 
     `steps` lead to the violation, if there is one; `seed`: where it was found. Without a model,
     nothing was checked but the code itself. `handled`: whether any handler took a step;
-    if it is false, `why` is the reason that is reported.
+    if it is false, `why` is the reason that is reported. `unchecked` has the reason for each claim,
+    timer or other part that could not have failed.
     """
+    unchecked = unchecked or {}
     broken = None
     if violation is not None:
         where = "" if seed is None else f"seed {seed}, "
@@ -148,8 +151,8 @@ def of_simulation(
         )
 
     def judge(claim: Property) -> tuple[Result, str]:
-        if not handled:
-            return "unknown", f"{claim.name} was not checked: {why}"
+        if not handled or claim.name in unchecked:
+            return "unknown", f"{claim.name} was not checked: {unchecked.get(claim.name, why)}"
         return "passed", "not violated in any step that was simulated"
 
     claims = iter(()) if model is None else _claims_of(model, invariants=invariants)
@@ -157,6 +160,9 @@ def of_simulation(
     if broken is None:
         judged: Result = "passed" if handled else "unknown"
         message = "no violation" if handled else f"nothing checked: {why}"
+        if handled and unchecked:
+            reasons = "; ".join(f"{name}: {reason}" for name, reason in unchecked.items())
+            judged, message = "unknown", f"not everything was checked: {reasons}"
         outcomes.append(Outcome(path, "conformance", protocol, judged, message))
     return outcomes
 

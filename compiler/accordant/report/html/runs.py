@@ -136,7 +136,7 @@ def campaign_part(
     claims: list[Claim] = []
     if one is not None:
         broken = {} if violation is None else {violation["name"]: violation["detail"]}
-        claims += properties(one.model, broken, "not violated")
+        claims += properties(one.model, broken, "not violated", list(data["unchecked"]))
         claims += _handlers(one.model, data)
     outputs = ", ".join(f"{name} {count:,}" for name, count in sorted(data["outputs"].items()))
     faults = ", ".join(f"{kind} {count:,}" for kind, count in sorted(data["faults"].items()))
@@ -158,7 +158,11 @@ def campaign_part(
             "steps": f"{data['steps']:,}",
             "steps per second": f"{data['steps_per_second']:,.0f}",
         },
-        remarks=(f"Outputs: {outputs or 'none'}.", f"Faults: {faults or 'none'}."),
+        remarks=(
+            f"Outputs: {outputs or 'none'}.",
+            f"Faults: {faults or 'none'}.",
+            *(f"Not checked: {name}: {why}." for name, why in data["unchecked"].items()),
+        ),
         claims=tuple(claims),
         executions=tuple(executions),
         spec=spec_of(one),

@@ -37,6 +37,7 @@ def campaign_data(
         "steps_per_second": result.steps_per_second,
         "outputs": dict(result.outputs),
         "faults": dict(result.faults),
+        "timeouts": dict(result.timeouts),
         "handlers": {}
         if model is None
         else {action.name: coverage.taken[action.name] for action in handlers(model)},

@@ -13,10 +13,11 @@ from accordant_runtime.playing.branches import Target
 from accordant_runtime.playing.campaign import Played
 from accordant_runtime.playing.directed import Directed
 from accordant_runtime.schedule import dumps
+from accordant_runtime.simulation.campaign import Plan
 
 from accordant.report.json.simulate import violation_data
 from accordant.report.text.plurals import plural
-from accordant.report.text.simulate import numbered
+from accordant.report.text.simulate import numbered, unchecked_lines
 
 
 @dataclass
@@ -27,7 +28,8 @@ class PlayReport:
     no schedule was found. `origin` and `seed` are those of the last run, which is the `failure` if
     there is one. A `flaky` failure did not recur when its schedule was replayed. The
     `unobserved` timers were left to private timers, which never performed them; each has the
-    number of private timeouts while it was due.
+    number of private timeouts while it was due. `unchecked` is what could not have failed in the
+    runs of the `plan`, with the reasons.
     """
 
     players: Mapping[str, str]
@@ -50,13 +52,15 @@ class PlayReport:
     saved: Path | None = None
     command: str | None = None
     unobserved: Mapping[str, int] = field(default_factory=dict)
+    unchecked: Mapping[str, str] = field(default_factory=dict)
+    plan: Plan | None = None
 
     @property
     def verdict(self) -> Literal["no violation", "violation", "nothing checked", "unknown"]:
         """The status of the result. A played role that never ran a handler does not pass."""
         if self.failure is not None:
             return "unknown" if self.failure.undecided else "violation"
-        if any(self.unobserved.values()) and self.replayed is None:  # a replay may end too soon
+        if self.unchecked or (self.unobserved and self.replayed is None):  # a replay may end soon
             return "unknown"
         checked = any if self.replayed is not None else all
         return "no violation" if checked(self.handled.values()) else "nothing checked"
@@ -75,6 +79,9 @@ def play_lines(module: Module, report: PlayReport) -> Iterator[str]:
         if skipped := report.replayed.skipped:
             yield f"  skipped   {plural(skipped, 'step')} that this code does not make possible"
     failure = report.failure
+    if report.unchecked and report.plan is not None:
+        yield from unchecked_lines(report.unchecked, report.plan)
+        return
     if failure is None:
         for timer, count in report.unobserved.items():
             fired = plural(count, "private timeout")
@@ -151,6 +158,7 @@ def play_data(module: Module, report: PlayReport) -> dict[str, Any]:
             {"handler": t.handler, "line": t.line, "text": t.text} for t in report.unreached
         ],
         "unobserved_timeouts": dict(report.unobserved),
+        "unchecked": dict(report.unchecked),
         "violation": violation
         and {"seed": report.seed, "origin": report.origin, **violation_data(violation)},
         "flaky": report.flaky,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from accordant_runtime.checking import Violation
@@ -11,7 +11,7 @@ from accordant_runtime.codec import Codec
 from accordant_runtime.contract import NANOSECONDS, Module, links
 from accordant_runtime.schedule import Schedule, encode_step
 from accordant_runtime.shared import encode_shared
-from accordant_runtime.simulation.campaign import CampaignResult, Failure
+from accordant_runtime.simulation.campaign import CampaignResult, Failure, Plan
 from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.replay import Replay
 from accordant_runtime.step import Deliver, Tick
@@ -56,6 +56,16 @@ def campaign_lines(
         yield ("nothing checked: no node took a step in any seed")
     elif verdict == "no violation":
         yield ("no violation" if check != "off" else "done")
+
+
+def unchecked_lines(unchecked: Mapping[str, str], plan: Plan) -> Iterator[str]:
+    """Yield what keeps runs without a violation from passing, if anything does."""
+    for name, why in unchecked.items():
+        yield f"  unchecked {name}: {why}"
+    if unchecked:
+        faults = "" if plan.faults.crash_interval else " --faults all"
+        more = f"--steps {max(200, 5 * plan.steps)} --seeds {max(100, plan.seeds)}{faults}"
+        yield f"unknown: no violation, but not everything was checked; run again with {more}"
 
 
 def _coverage(model: Model, result: CampaignResult) -> Iterator[str]:
