@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import accordant
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 
@@ -95,10 +96,29 @@ def test_bad_input(tmp_path: Path) -> None:
 
 def test_reports_for_other_tools_say_where(tmp_path: Path) -> None:
     log, cases = tmp_path / "log.sarif", tmp_path / "junit.xml"
-    traces(tmp_path, WEAKER)
+    (directory := tmp_path / "traces").mkdir()
+    traces(directory, WEAKER)
     formats = ("--sarif", log, "--junit", cases)
-    assert run("check-trace", tmp_path, "--spec", PAXOS, *formats).code == 1
+    assert run("check-trace", directory, "--spec", PAXOS, *formats).code == 1
     (result,) = sarif_results(log.read_text("utf-8"))
     assert result["locations"][0]["physicalLocation"]["region"]["startLine"] > 1
     assert "recorded by" in result["relatedLocations"][-1]["message"]["text"]
     assert list(junit_cases(cases.read_text("utf-8")).values()) == ["failure"]
+
+
+def test_traces_without_a_step_are_unknown(tmp_path: Path) -> None:
+    for path in traces(tmp_path).glob("*.trace"):
+        path.write_text(path.read_text().splitlines(keepends=True)[0])
+    result = run("check-trace", tmp_path, "--spec", PAXOS)
+    assert result.code == 3
+    assert "the traces have no step" in result.out
+
+
+def test_files_that_are_not_read_are_named(tmp_path: Path) -> None:
+    other = traces(tmp_path) / "a1.trace.1"
+    other.write_text("")
+    result = accordant.check_trace(tmp_path, spec=PAXOS)
+    assert result.ok
+    assert str(other) in result.data["left_out"]
+    for report in (result.text, result.junit(), result.sarif(), result.html()):
+        assert "a1.trace.1" in report

@@ -14,15 +14,9 @@ from typing import Any
 
 from accordant_runtime.checking import CheckingError
 from accordant_runtime.checking.logs import check
-from accordant_runtime.checking.logs.files import (
-    LogError,
-    Mapper,
-    Reader,
-    Source,
-    is_native,
-    log_files,
-)
+from accordant_runtime.checking.logs.files import LogError, Mapper, Reader, Record, is_native
 from accordant_runtime.checking.logs.nodes import Members
+from accordant_runtime.checking.logs.rotation import listing
 from accordant_runtime.codec import CodecError
 from accordant_runtime.constants import require_assumptions
 from accordant_runtime.contract import Module, NodeId, Role, shared_fields
@@ -63,7 +57,7 @@ def is_recording(path: Path) -> bool:
     """Whether a path is meant as traces of Accordant's own nodes, rather than as a log."""
     if not path.is_dir():
         return is_native(path)
-    logs = log_files(path)
+    logs = [file.path for file in listing([path]).files]
     return not logs or any(path.rglob("*.trace")) or any(map(is_native, logs))
 
 
@@ -132,24 +126,26 @@ def check_log(
         )
 
 
-def _records(reader: Reader, given: Sequence[Any]) -> Iterator[tuple[Source, Mapping[str, Any]]]:
+def _records(reader: Reader, given: Sequence[Any]) -> Iterator[Record]:
     if all(isinstance(item, Mapping) for item in given):
         yield from reader.given("<events>", given)
         return
-    files: dict[Path, Path] = {}
-    for path in (calls.path_of("logs", item) for item in given):
-        found = log_files(path) if path.is_dir() else [path]
-        if not found:
-            raise UsageError(f"{path}: no logs here: files named `*.jsonl`, `*.ndjson` or `*.log`")
-        for file in found:
-            if is_native(file):
-                raise UsageError(
-                    f"{file} is a trace of an Accordant node; "
-                    "give its directory alone, without the options for logs"
-                )
-            files.setdefault(file.resolve(), file)
-    for file in files.values():
-        yield from reader.file(file)
+    paths = [calls.path_of("logs", item) for item in given]
+    for path in paths:
+        if path.is_dir() and not (own := listing([path])).files:
+            others = "".join(f"\n  left out {file}: {why}" for file, why in own.left_out.items())
+            raise UsageError(
+                f"{path}: no logs here: files named `*.jsonl`, `*.ndjson` or `*.log`, and their "
+                f"rotations; give other files by name{others}"
+            )
+    found = listing(paths)
+    for file in found.files:
+        if is_native(file.path):
+            raise UsageError(
+                f"{file.path} is a trace of an Accordant node; "
+                "give its directory alone, without the options for logs"
+            )
+    yield from reader.files(found)
 
 
 def _texts(option: str, value: object) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -10,6 +11,7 @@ from pathlib import Path
 from typing import Literal
 
 from accordant_runtime.checking import CheckingError, trace
+from accordant_runtime.checking.logs.rotation import all_files
 from accordant_runtime.checking.recorded import TraceError, read_recording, trace_files
 from accordant_runtime.load import LoadError
 
@@ -22,10 +24,13 @@ from accordant.api.result import Result, Views, joined
 from accordant.api.verdicts import MODES, Mode, previous_of
 from accordant.errors import UsageError
 from accordant.frontend import compile_file, is_built_from
+from accordant.report.ci.logs import left_out_outcomes
+from accordant.report.ci.outcome import Outcome
 from accordant.report.ci.trace import trace_outcomes
 from accordant.report.html.document import Part
 from accordant.report.html.traces import Witness, recorded_execution, trace_part
 from accordant.report.json.trace import verdict_data
+from accordant.report.text.logs import left_out_rows
 from accordant.report.text.trace import verdict_lines
 
 
@@ -92,8 +97,14 @@ def check_trace(
             verdict = check(replace(options, goes_on=goes_on, watched=seen))
         except (LoadError, TraceError, CheckingError) as error:
             raise UsageError(str(error)) from None
+        if isinstance(verdict, trace.Conforms) and not verdict.steps:
+            verdict = trace.Unfinished(0, 0, "empty")
+        read = {file.resolve() for file in files}
+        others = (file for file in all_files(folder) if Path(os.path.realpath(file)) not in read)
+        left_out = dict.fromkeys(map(str, others), "not named like a trace")
         text = joined(verdict_lines(one, code, verdict, time.monotonic() - began))
-        data = verdict_data(one, code, verdict)
+        text += joined(left_out_rows(left_out))
+        data = verdict_data(one, code, verdict) | {"left_out": left_out}
 
         def again(witness: Witness) -> None:
             check(replace(options, watched=witness))
@@ -101,14 +112,10 @@ def check_trace(
         def part() -> Part:
             return trace_part(one, verdict, data, recorded_execution(one, verdict, seen, again))
 
-        outcomes = partial(
-            trace_outcomes,
-            str(folder),
-            one,
-            verdict,
-            properties=every != 0,
-            invariants=not safety_only,
-        )
+        def outcomes() -> list[Outcome]:
+            name, how = str(folder), {"properties": every != 0, "invariants": not safety_only}
+            return trace_outcomes(name, one, verdict, **how) + left_out_outcomes(name, left_out)
+
         return call.report(
             TraceResult(
                 protocol=code.PROTOCOL,

@@ -18,6 +18,7 @@ from typing import Any, assert_never
 
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.checking.logs.rotation import all_files
 from accordant_runtime.checking.members import all_members, is_roster
 from accordant_runtime.checking.versions import completed, composed_cluster, composed_constants
 from accordant_runtime.codec import Codec, CodecError, Json
@@ -138,9 +139,11 @@ def trace_files(directory: Path) -> list[Path]:
     found = {*directory.rglob("*.trace"), *directory.rglob("*trace*.jsonl")}
     files = sorted(path for path in found if path.is_file())
     if not files:
+        others = "".join(f"\n  left out {path}" for path in all_files(directory))
         raise TraceError(
             f"{directory}: no traces here: files named `*.trace` or `*trace*.jsonl`, "
-            "which `accordant node --trace FILE` writes"
+            "which `accordant node --trace FILE` writes; "
+            f"give logs of other programs by name unless they are named like `*.log`{others}"
         )
     return files
 

@@ -129,11 +129,12 @@ class Unfinished:
     at `place` for example, and no order was found in which it is so; `assumed` are the lines of the
     spec that say it. `gap`: before the life at `place`, the node did something that is not
     recorded. `history`: too many operations overlap to decide whether they are linearizable.
+    `empty`: no step is recorded.
     """
 
     steps: int
     total: int
-    reason: Literal["time", "order", "gap", "history"]
+    reason: Literal["time", "order", "gap", "history", "empty"]
     place: Place | None = None
     assumed: tuple[int, ...] = ()
 

@@ -103,6 +103,7 @@ def trace_part(
         tone=_TONES.get(data["verdict"], "open"),
         verdict=data["verdict"],
         summary=summary,
+        remarks=tuple(f"Left out: {file}." for file in data.get("left_out", ())),
         claims=tuple(_claims(one, verdict)),
         executions=() if execution is None else (execution,),
         spec=spec_of(one),

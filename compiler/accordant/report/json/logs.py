@@ -25,7 +25,11 @@ def log_data(model: Model, verdict: LogVerdict) -> dict[str, Any]:
         "inferred": dict(verdict.inferred),
         "unchecked": unchecked(model),
         "warnings": list(verdict.warnings),
+        "files": list(verdict.files),
+        "left_out": dict(verdict.left_out),
     }
+    if verdict.bounds:
+        data |= {"detail": "; ".join(verdict.bounds), "bounds": list(verdict.bounds)}
     if (line := verdict.line) is None:
         return data
     source, why = line.source, line.explanation

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 from accordant_runtime.checking.logs.check import LogVerdict
 
@@ -21,7 +21,9 @@ def log_lines(model: Model, verdict: LogVerdict, seconds: float) -> Iterator[str
     """Yield the report."""
     line, count = verdict.line, plural(verdict.events, "logged event")
     if line is None:
-        yield f"{model.name}: an execution of the spec explains {count} ({seconds:.1f} s)"
+        start = "unknown: not all files were read; " if verdict.bounds else ""
+        yield f"{model.name}: {start}an execution of the spec explains {count} ({seconds:.1f} s)"
+        yield from _rows("because", verdict.bounds)
         steps = ", ".join(f"{event} ({n:,})" for event, n in verdict.inferred.items())
         yield from _rows("inferred", [steps] if steps else [])
     else:
@@ -46,8 +48,15 @@ def log_lines(model: Model, verdict: LogVerdict, seconds: float) -> Iterator[str
     yield from _rows("hidden", hidden + fields)
     yield from _rows("unchecked", unchecked(model))
     yield from _rows("skipped", [plural(verdict.skipped, "other line")] if verdict.skipped else [])
+    yield from _rows("files", verdict.files if len(verdict.files) > 1 else [])
+    yield from left_out_rows(verdict.left_out)
     yield from _rows("warning", verdict.warnings)
     yield from _rows("advice", verdict.advice)
+
+
+def left_out_rows(left_out: Mapping[str, str]) -> Iterator[str]:
+    """Yield a line for each file that was not read."""
+    return _rows("left out", [f"{file}: {why}" for file, why in left_out.items()])
 
 
 def _assignments(variables: Iterable[tuple[str, str]]) -> list[str]:

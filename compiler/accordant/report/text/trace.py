@@ -33,6 +33,8 @@ def why_unfinished(verdict: Unfinished) -> str:
     match verdict:
         case Unfinished(reason="time"):
             return "out of time"
+        case Unfinished(reason="empty"):
+            return "the traces have no step; send the nodes some requests before checking"
         case Unfinished(reason="history"):
             return "too many operations overlap to decide whether they are linearizable"
         case Unfinished(reason="gap", place=Place(node=node, path=path, line=line)):

@@ -1,6 +1,7 @@
 """Trace validation for logs of other programs, which show only some steps and some values.
 
-`files` reads the lines, `events` finds the spec's events in them, and `nodes` finds the cluster.
+`rotation` finds and orders the files, and `files` reads their lines with the help of `unpack`.
+`events` finds the spec's events in them, and `nodes` finds the cluster.
 `order` sorts the lines by causality. `search` looks for an execution of the model that explains
 them, with the `moves` that `handlers`, `network` and `values` allow. `explain` describes a line
 that it could not explain, and `check` puts these parts together.

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+import os
+from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
+from pathlib import Path
 from typing import Any, Final, Literal
 
 from accordant.model.system import Model
@@ -69,6 +71,8 @@ class LogVerdict:
     `hidden` has the events that each role does not log, and `inferred` counts the steps without a
     line in the execution that was found. `absent` lists the fields that no line has. `advice`
     is about the roles whose number of nodes was guessed, if a line is not explained.
+    `files` were read, in this order, and `left_out` has the reason for each other file. If one of
+    those has events, a log is `unknown` although every line is explained.
     """
 
     status: Literal["conforms", "deviates", "unknown"]
@@ -84,6 +88,8 @@ class LogVerdict:
     line: Unexplained | None = None
     bounds: Sequence[str] = ()
     advice: Sequence[str] = ()
+    files: Sequence[str] = ()
+    left_out: Mapping[str, str] = field(default_factory=dict)
 
 
 def check_log(
@@ -129,10 +135,16 @@ def check_log(
     found, bounds = _decide(system, search, options)
     if found is not None and found.source.unfinished and not bounds:
         bounds = ["this last line may be cut; end it with a line break if it is complete"]
+    left_out, unread = _left_out(vocabulary, reader)
+    if found is None and unread:
+        bounds = [
+            f"{unread[0]} may have events of the spec, but was left out; "
+            "give the files that belong to the run by name, oldest first"
+        ]
     sources = {line.source[:2] for line in lines}
     reached = {line.source[:2] for line in system.order[: search.level]}
     return LogVerdict(
-        "conforms" if found is None else "unknown" if bounds else "deviates",
+        "unknown" if bounds else "conforms" if found is None else "deviates",
         len(sources),
         len(reached - {found and found.source[:2]}),
         reader.total - len(sources),
@@ -141,11 +153,43 @@ def check_log(
         _hidden(system),
         _absent(lines),
         dict(sorted(hidden_steps(search.furthest[0]).items())),
-        _warnings(vocabulary, reader),
+        _warnings(vocabulary, reader) + _file_warnings(reader, writers),
         found,
         bounds,
         [] if found is None else _guessed_sizes(module, system, options),
+        list(reader.lengths),
+        left_out,
     )
+
+
+def _left_out(vocabulary: Vocabulary, reader: Reader) -> tuple[dict[str, str], list[str]]:
+    """Return the reason for each file that was left out, and those that may have events."""
+    reasons, unread = {}, []
+    for path, why in reader.listing.left_out.items():
+        names = (record.get("event") for record in reader.sample(path))
+        if any(isinstance(name, str) and vocabulary.named(name) for name in names):
+            why += ", but has events of the spec"
+            unread.append(str(path))
+        elif os.path.isdir(path) or (os.path.exists(path) and not os.access(path, os.R_OK)):
+            unread.append(str(path))
+        reasons[str(path)] = why
+    return reasons, unread
+
+
+def _file_warnings(reader: Reader, writers: Mapping[str, set[NodeId]]) -> list[str]:
+    found = [
+        f"{file}: no line of this file is an event of the spec"
+        for file, length in reader.lengths.items()
+        if length and file not in writers
+    ]
+    for group in reader.listing.unordered:
+        files = [file for file in reader.lengths if Path(file) in group]
+        if max(Counter(n for f in files for n in writers.get(f, ())).values(), default=0) > 1:
+            found.append(
+                f"the names do not determine the order of {', '.join(files)}; "
+                "if this one is wrong, give the files by name, oldest first"
+            )
+    return found
 
 
 def _guessed_sizes(module: Module, system: System, options: LogOptions) -> list[str]:
@@ -194,6 +238,7 @@ def _read(
                     f"none of the log's {reader.total:,} lines is a message, request, output or "
                     "timeout of the spec",
                     *(f"  {warning}" for warning in _warnings(vocabulary, reader)),
+                    *(f"  left out {path}: {why}" for path, why in reader.listing.left_out.items()),
                     found,
                     f"  the spec has: {vocabulary.listing()}",
                     "  to translate another format, use --map FILE.py:FUNCTION",
@@ -305,5 +350,11 @@ def _warnings(vocabulary: Vocabulary, reader: Reader) -> list[str]:
                 f"{source}: the spec has no event `{name}`, so such lines are skipped; "
                 f"did you mean `{near}`?"
             )
-    found = found[:20]
+    found += [
+        f'{source}: this `{name}` is not under the key "event" of the outermost object, so such '
+        "lines are skipped; read the format with --map"
+        for name, source in reader.nested.items()
+        if vocabulary.named(name)
+    ]
+    found = [*found[:20], *reader.listing.warnings, *reader.warnings]
     return found + [f"{source}: skipped, since it seems cut off" for source in reader.cut.values()]

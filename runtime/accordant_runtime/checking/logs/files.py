@@ -4,20 +4,28 @@ from __future__ import annotations
 
 import inspect
 import json
+import os
 import re
-import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from itertools import groupby
 from pathlib import Path
 from typing import Any, NamedTuple, TypeAlias
 
 from accordant_common.errors import AccordantError
 from accordant_common.text_files import encoding_of
 
-Mapper: TypeAlias = Callable[..., Any]
-"""Takes a line, and the file's path if it has a second parameter. Returns None, or events."""
+from accordant_runtime.checking.logs.rotation import Listing
+from accordant_runtime.checking.logs.unpack import decompressed, docker_record
 
-_LOG_NAME = re.compile(r"(?P<base>.*\.(?:jsonl|ndjson|log))(?:\.(?P<age>\d+))?(?:\.gz)?", re.I)
+Mapper: TypeAlias = Callable[..., Any]
+"""Takes a line, and the log's path if it has a second parameter. Returns None, or events."""
+
+_SAMPLE = 1 << 22
+"""How many bytes of a left-out file are searched for events."""
+
+_NO_LOGS = (".py", ".pyc", ".accord", ".md", ".html", ".xml", ".sarif")
+"""Sources and reports, which may quote events."""
 
 
 class LogError(AccordantError):
@@ -36,15 +44,7 @@ class Source(NamedTuple):
         return f"{self.file}:{self.line}"
 
 
-def log_files(directory: Path) -> list[Path]:
-    """Return the logs in and below a directory. Rotated files come first, the oldest in front."""
-    found = []
-    for path in directory.rglob("*"):
-        if (name := _LOG_NAME.fullmatch(path.name)) and path.is_file():
-            parts = re.split(r"(\d+)", str(path.with_name(name["base"])))
-            natural = [(int(p), "") if i % 2 else (0, p) for i, p in enumerate(parts)]
-            found.append((natural, -1 - int(name["age"]) if name["age"] else 0, path))
-    return [path for *_, path in sorted(found)]
+Record: TypeAlias = tuple[Source, Mapping[str, Any]]
 
 
 def is_native(path: Path) -> bool:
@@ -63,6 +63,11 @@ class Reader:
         self.total = 0
         self.cut: dict[str, Source] = {}
         self.damaged: dict[str, Source] = {}  # events that are named in invalid JSON
+        self.nested: dict[str, Source] = {}  # events that are named inside another record
+        self.lengths: dict[str, int] = {}  # the number of lines in each file
+        self.warnings: list[str] = []
+        self.listing = Listing()
+        self._log: Path | None = None
         self._mapper = mapper
         self._wants_path = False
         if mapper is not None:
@@ -72,28 +77,74 @@ class Reader:
                     p.default is p.empty and p.kind <= p.POSITIONAL_OR_KEYWORD for p in parameters
                 )
 
-    def file(self, path: Path) -> Iterator[tuple[Source, Mapping[str, Any]]]:
-        """Yield the records of a file."""
-        name = str(path)
+    def files(self, listing: Listing) -> Iterator[Record]:
+        """Yield the records of the listed files."""
+        self.listing = listing
+        for self._log, group in groupby(listing.files, lambda file: file.log):
+            lines = [line for file in group for line in self._lines(file.path)]
+            yield from self._unwrapped(lines)
+
+    def sample(self, path: Path) -> Iterator[Mapping[str, Any]]:
+        """Yield the records at the start of a left-out file, unless it repeats one that is read."""
+        if path.suffix in _NO_LOGS or not os.path.isfile(path):
+            return
+        other = Reader(self._mapper)
+        other._log = path
+        with suppress(LogError):
+            lines = other._lines(path, _SAMPLE)
+            if (original := self.listing.copies.get(path)) is not None:
+                known = {line.text for line in other._lines(original)}
+                lines = [line for line in lines if line.text not in known and not line.unfinished]
+            for line in _joined(lines):
+                with suppress(LogError):
+                    yield from (record for _, record in other._records(line, line.text))
+        yield from ({"event": name} for name in other.damaged)
+
+    def _lines(self, path: Path, limit: int = -1) -> list[Source]:
         try:
-            data = _unpacked(path.read_bytes())
+            with path.open("rb") as file:
+                data, complete = decompressed(file.read(limit))
         except OSError as error:
             raise LogError(f"cannot read {path}: {error.strerror}") from None
-        except zlib.error as error:
-            raise LogError(f"cannot read {path}: damaged gzip data ({error})") from None
-        mark, encoding = encoding_of(data)
-        lines = re.split("\r*\n|\r", data[len(mark) :].decode(encoding, "backslashreplace"))
-        for number, text in enumerate(lines, 1):
-            if text.strip():
-                unfinished = number == len(lines) and not _json(text)[0]
-                yield from self._records(Source(name, number, text, unfinished), text)
+        except ValueError as error:
+            raise LogError(f"cannot read {path}: {error}") from None
+        name, (mark, encoding) = str(path), encoding_of(data)
+        if not complete:
+            self.warnings.append(f"{name}: the compressed data ends early, so lines may be missing")
+        texts = re.split("\r*\n|\r", data[len(mark) :].decode(encoding, "backslashreplace"))
+        lines = [
+            Source(name, number, text, number == len(texts) and not _json(text)[0])
+            for number, text in enumerate(texts, 1)
+            if text.strip()
+        ]
+        self.lengths[name] = len(lines)
+        return lines
 
-    def given(self, name: str, items: Iterable[Any]) -> Iterator[tuple[Source, Mapping[str, Any]]]:
+    def _unwrapped(self, lines: list[Source]) -> Iterator[Record]:
+        """Yield a log's records. A map function may expect Docker's records or their text."""
+        inner, total = list(_joined(lines)), self.total
+        if self._mapper is None or inner == lines:
+            yield from (record for line in inner for record in self._records(line, line.text))
+            return
+        errors = []
+        for attempt in (inner, lines):
+            self.total, cut = total, dict(self.cut)
+            try:
+                if found := [r for line in attempt for r in self._records(line, line.text)]:
+                    yield from found
+                    return
+            except LogError as error:
+                errors.append(error)
+            self.cut = cut
+        if errors:
+            raise errors[0]
+
+    def given(self, name: str, items: Iterable[Any]) -> Iterator[Record]:
         """Yield the records of events that are in memory."""
         for number, item in enumerate(items, 1):
             yield from self._records(Source(name, number, str(item)), item)
 
-    def _records(self, source: Source, item: Any) -> Iterator[tuple[Source, Mapping[str, Any]]]:
+    def _records(self, source: Source, item: Any) -> Iterator[Record]:
         self.total += 1
         if self._mapper is not None:
             records = self._mapped(self._mapper, source, item)
@@ -102,6 +153,9 @@ class Reader:
             if not source.unfinished:
                 for name in _EVENT.findall(rest):
                     self.damaged.setdefault(name, source)
+            if records and not any(isinstance(record.get("event"), str) for record in records):
+                for name in _EVENT.findall(item.replace("\\", "")):
+                    self.nested.setdefault(name, source)
         else:
             records = [item]
         if source.unfinished and not records:
@@ -115,7 +169,8 @@ class Reader:
 
     def _mapped(self, mapper: Mapper, source: Source, item: Any) -> list[Any]:
         try:
-            found = mapper(item, Path(source.file)) if self._wants_path else mapper(item)
+            log = self._log or Path(source.file)
+            found = mapper(item, log) if self._wants_path else mapper(item)
             if isinstance(found, Iterable) and not isinstance(found, Mapping | str):
                 return list(found)
         except Exception as error:
@@ -129,6 +184,23 @@ class Reader:
         return [] if found is None else [found]
 
 
+def _joined(lines: Iterable[Source]) -> Iterator[Source]:
+    """Replace Docker's records by the lines in them. A long line has several, in each stream."""
+    begun: dict[str, Source] = {}
+    for line in lines:
+        if (record := docker_record(line.text)) is None:
+            yield line
+            continue
+        stream, text = record
+        first = begun.pop(stream, line._replace(text=""))
+        *whole, rest = (first.text + text).split("\n")
+        yield from (first._replace(text=one.rstrip("\r")) for one in whole if one.strip())
+        if rest:
+            begun[stream] = (line if whole else first)._replace(text=rest)
+    for line in begun.values():
+        yield line._replace(unfinished=not _json(line.text)[0])
+
+
 def _json(text: str) -> tuple[list[Any], str]:
     """Return the objects in a line, which may follow a prefix, and the text after them."""
     records, end = [], 0
@@ -140,15 +212,5 @@ def _json(text: str) -> tuple[list[Any], str]:
 
 
 _OBJECT = re.compile(r'\{\s*"')
-_EVENT = re.compile(r"""["']event["']\s*:\s*["']([^"']*)["']""")
+_EVENT = re.compile(r"""["']event["']\s*:\s*["']([^"']*)["']""", re.I)
 _DECODER = json.JSONDecoder()
-
-
-def _unpacked(data: bytes) -> bytes:
-    """Return the content of gzip data, of any number of members; the last one may be cut."""
-    parts = []
-    while data.startswith(b"\x1f\x8b"):
-        stream = zlib.decompressobj(31)
-        parts.append(stream.decompress(data))
-        data = stream.unused_data
-    return b"".join(parts) if parts else data
