@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -22,6 +23,7 @@ from accordant_runtime.checking.trace import (
 )
 from accordant_runtime.contract import Module
 from accordant_runtime.membership import make_cluster
+from accordant_runtime.simulation.faults import DEFAULT_FAULTS
 from accordant_runtime.simulation.simulator import Run, simulate
 from accordant_runtime.step import Restart
 
@@ -47,7 +49,10 @@ def recorded(spec: Path, changes: Changes, seed: int, steps: int) -> tuple[Modul
     # What the spec assumes of its environment the simulator sees to only while it is watched.
     monitor = Monitor(model_of(spec), check="end")
     observer = monitor if monitor.assumes else None
-    run = simulate(module, cluster, seed, steps=steps, record=True, observer=observer)
+    faults = replace(DEFAULT_FAULTS, jumps=False)  # the seeds are chosen to reach the mutations
+    run = simulate(
+        module, cluster, seed, steps=steps, faults=faults, record=True, observer=observer
+    )
     return module, cluster, run
 
 
