@@ -104,7 +104,8 @@ def check_trace(
         left_out = dict.fromkeys(map(str, others), "not named like a trace")
         text = joined(verdict_lines(one, code, verdict, time.monotonic() - began))
         text += joined(left_out_rows(left_out))
-        data = verdict_data(one, code, verdict) | {"left_out": left_out}
+        data = verdict_data(one, code, verdict)
+        data["left_out"] = left_out
 
         def again(witness: Witness) -> None:
             check(replace(options, watched=witness))
