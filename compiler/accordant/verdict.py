@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Literal, TypeAlias, Union
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from accordant.diagnostics import Span
 from accordant.finite.structure import Structure, Value
@@ -72,9 +72,13 @@ class Refuted(Struct, frozen=True):
 
 
 class Unknown(Struct, frozen=True):
-    """No answer. `reason` is for a person: out of time, the solver's own words."""
+    """No answer. `reason` is for a person: out of time, the solver's own words.
+
+    `options`: command-line arguments with which `verify` may get further.
+    """
 
     reason: str
+    options: tuple[str, ...] = ()
 
 
 Verdict: TypeAlias = Union[Proved, Refuted, Unknown]
@@ -254,10 +258,12 @@ class PossibilityResult(Struct, frozen=True):
     """The verdict on a `possible` property.
 
     If it fails, the execution is one to a state from which the formula can't be reached again.
+    `with_loss`: the verdict if messages in flight can be lost, where it holds and links are lossy.
     """
 
     possibility: Possibility
     verdict: Union[Possible, Reachable, Unknown]
+    with_loss: Union[Possible, Reachable, Unknown, None] = None
 
     @property
     def status(self) -> Literal["holds", "refuted", "unknown"]:
@@ -472,6 +478,20 @@ class Report(Struct, frozen=True):
         """The finding that the spec has no execution at all, if there is one."""
         kinds = ("inconsistent", "no_initial_state")
         return next((f for f in self.findings if f.severity == "error" and f.kind in kinds), None)
+
+    @property
+    def open_claims(self) -> tuple[str, ...]:
+        """The undecided claims of finite instances, if only they keep the spec from passing."""
+        names = (
+            *(r.claim.name for r in self.linearizabilities if r.status == "unknown"),
+            *(r.possibility.name for r in self.possibilities if r.status == "unknown"),
+            *(r.eventuality.name for r in self.eventualities if r.status == "unknown"),
+            *(r.scenario.name for r in self.scenarios if r.status == "unknown"),
+        )
+        rest = structs.replace(
+            self, linearizabilities=(), possibilities=(), eventualities=(), scenarios=()
+        )
+        return names if self.status == "unknown" and rest.status != "unknown" else ()
 
     @property
     def status(self) -> Status:

@@ -12,10 +12,11 @@ from accordant import library
 from accordant.api import calls
 from accordant.api.calls import Call, Callback, PathLike
 from accordant.api.overwriting import MODULE, may_write
-from accordant.api.result import Result, Views, Warnings
+from accordant.api.result import EXIT_CODES, Result, Views, Warnings
+from accordant.api.sizes import sized_for
 from accordant.api.upgrade_plan import Plan, plan_of
 from accordant.api.validation import Validated, validated
-from accordant.api.verdicts import Mode, Settings, previous_of
+from accordant.api.verdicts import Mode, Settings, previous_of, size_of
 from accordant.api.versions import recorded
 from accordant.check.growth import growing
 from accordant.diagnostics import Code, Diagnostic, SpecError
@@ -51,7 +52,8 @@ BUILT: frozenset[Status] = frozenset(("proved", "as expected", "nothing claimed"
 class BuildResult(Result):
     """The result of `build`: the module's `path` and its `source`. It can be used as that path.
 
-    `checks` are the verdicts of translation validation; an unproved module has none.
+    `checks` are the verdicts of translation validation; an unproved module has none. `open` are the
+    model-checked claims that are undecided: the module is written, but the result does not pass.
     """
 
     command = "build"
@@ -61,6 +63,12 @@ class BuildResult(Result):
     source: str
     proved: bool
     checks: tuple[Check, ...] = ()
+    open: tuple[str, ...] = ()
+
+    @property
+    def exit_code(self) -> int:
+        """The exit code of the same command on the command line."""
+        return EXIT_CODES[self.status] or (EXIT_CODES["unknown"] if self.open else 0)
 
     @property
     def validated(self) -> bool:
@@ -81,6 +89,7 @@ def build(
     check: bool = False,
     timeout: float = 300.0,
     liveness_states: int = LIVENESS_STATES,
+    size: Mapping[str, int] | str | None = None,
     jobs: int | None = None,
     workers: str | None = None,
     cache: bool | PathLike = True,
@@ -98,6 +107,7 @@ def build(
     settings = Settings(
         timeout=timeout,
         liveness_states=liveness_states,
+        size=size_of(size),
         jobs=jobs,
         workers=workers,
         cache=cache,
@@ -176,8 +186,14 @@ def _result(
     else:
         status, text = "stale", f"{path}: {_STALE}\n"
         outcomes.append(Outcome(spec, "module", str(path), "failed", text.rstrip()))
+    undecided = () if proof is None or proof.report is None else proof.report.open_claims
+    for name in undecided:
+        message = f"{name} is undecided; run `accordant verify {spec} --only {name}` for the reason"
+        text += f"{path}: unknown: {message}\n"
+        outcomes.append(Outcome(spec, "module", f"{path}: {name}", "unknown", message))
     data = {"file": spec, "protocol": one.model.name, "status": status, "module": str(path)}
-    more = {"notes": notes, "validation": validation_data(checks, late) if proved else None}
+    validation = validation_data(checks, late) if proved else None
+    more = {"notes": notes, "open": list(undecided), "validation": validation}
     return BuildResult(
         protocol=one.model.name,
         file=Path(spec),
@@ -187,6 +203,7 @@ def _result(
         source=module.text,
         proved=proved,
         checks=checks,
+        open=undecided,
         _views=Views(lambda: text, lambda: {**data, **more}, lambda: outcomes),
     )
 
@@ -309,6 +326,7 @@ def _text(one: Compiled, target: Path, proof: _Proof, validation: str) -> str:
         model_checked=tuple(result.claim.name for result in results if result.status != "proved"),
         upgrades=proof.upgrades,
         validation=validation,
+        undecided=() if proof.report is None else proof.report.open_claims,
     )
 
 
@@ -325,17 +343,22 @@ def _proofs(
     """Verify the spec of each module, and the upgrade to it if there is one."""
     from accordant.api.proof import prove, result_of
 
-    proofs = {}
+    proofs, models = {}, [one.model for one in targets.values()]
     with calls.worker_pool(settings.workers) as pool:
         for target, one in targets.items():
             call.begin(one.model.name)
+            own = sized_for(one.model, settings, models)
             if (plan := plans[target]) is not None:
-                proofs[target] = _upgrade(plan, settings, pool, call)
+                proofs[target] = _upgrade(plan, own, pool, call)
                 continue
-            report = prove(one, settings, pool, call, search=False)
+            report = prove(one, own, pool, call, search=False)
             call.report(result_of(one, report, building=True))
-            proofs[target] = _Proof(report, (), None if report.status in BUILT else _refusal(one))
+            proofs[target] = _Proof(report, (), None if _may_build(report) else _refusal(one))
     return proofs
+
+
+def _may_build(report: Report) -> bool:
+    return report.status in BUILT or bool(report.open_claims)
 
 
 def _upgrade(plan: Plan, settings: Settings, pool: Crew | None, call: Call) -> _Proof:
@@ -345,7 +368,7 @@ def _upgrade(plan: Plan, settings: Settings, pool: Crew | None, call: Call) -> _
     checked = check_upgrade(plan, settings, pool, call, search=False)
     call.warn(Warnings.of(tuple(checked.warnings)))
     call.report(upgrade_result(checked))
-    if checked.new.status not in BUILT:
+    if not _may_build(checked.new):
         return _Proof(checked.new, (), _refusal(plan.new))
     if not checked.safe:
         message = (

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from difflib import get_close_matches
 from functools import partial
 from pathlib import Path
 from time import monotonic
@@ -16,6 +15,7 @@ from accordant.api.calls import Call, Callback, PathLike
 from accordant.api.executions import save_executions as save
 from accordant.api.operations import with_operations
 from accordant.api.result import Result, Views, Warnings, joined
+from accordant.api.sizes import instance_sizes as instance_sizes
 from accordant.api.verdicts import Execution
 from accordant.cache import default_directory
 from accordant.errors import UsageError
@@ -24,28 +24,15 @@ from accordant.frontend import Compiled, compile_within
 from accordant.model.system import Model
 from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import Ending, Exploration, ExploreOptions
-from accordant.modelcheck.scope import (
-    Scope,
-    integer_name,
-    is_single,
-    length_names,
-    size_names,
-    sized_sorts,
-)
+from accordant.modelcheck.scope import Scope, length_names, sized_sorts
 from accordant.native.engine import Progress
 from accordant.report.ci.outcome import Outcome
 from accordant.report.html.document import Part
 from accordant.report.json.explore import exploration_data
-from accordant.report.text.explore import ENDINGS, VACUOUS, exploration_lines
+from accordant.report.text.explore import ENDINGS, VACUOUS, exploration_lines, unchecked
 
 _SECONDS = 60.0
 """How long instances grow, if neither a time nor sizes are given."""
-
-_RADIUS = 1000
-"""The greatest radius of the integers: every input takes each of them."""
-
-_LENGTH = 100
-"""The greatest length that the lists of an instance may be given."""
 
 
 @dataclass(frozen=True)
@@ -155,14 +142,15 @@ def _result(
         and found.ending != "interrupted"
     )
     complete = any(instance.complete and instance.states for instance in found.visited)
-    holds = found.ending == "done" or (growing and complete)
+    gap = unchecked(model, path, found)
+    holds = not gap and (found.ending == "done" or (growing and complete))
 
     def outcomes() -> Iterator[Outcome]:
         from accordant.report.ci.runs import of_exploration
         from accordant.report.ci.verify import of_diagnostics
 
         yield from of_diagnostics(one.warnings)
-        ending = ENDINGS[found.ending] or VACUOUS
+        ending = gap or ENDINGS[found.ending] or VACUOUS
         yield from of_exploration(path, model, found, ending, enough=result.ok)
 
     def part() -> Part:
@@ -195,38 +183,7 @@ def _result(
         ending=found.ending,
         violated=None if found.found is None else found.found.name,
         _views=Views(
-            text, partial(exploration_data, model, path, found, operations), outcomes, part
+            text, partial(exploration_data, model, path, found, status, operations), outcomes, part
         ),
     )
     return result
-
-
-def instance_sizes(size: Mapping[str, int] | str | None, model: Model) -> dict[str, int]:
-    """Return the sizes of roles and types, and the values of parameters, checked for a model."""
-    named = size_names(model)
-    sorts = [name for name in sized_sorts(model) if name not in named.values()]
-    known = [*sorts, *(a.parameter for a in model.assumptions)]
-    integers = [integer_name(model)] if needs_range(model) else []
-    lengths = length_names(model)
-    limits = [name for name in named if name != integer_name(model)]  # of links and of ticks
-    known += [*integers, *lengths, *limits]
-    sizes = calls.sizes_of("--size", size)
-    for name, number in sizes.items():
-        if name not in known:
-            close = get_close_matches(name, known, 1)
-            more = f"did you mean `{close[0]}`?" if close else f"there are {', '.join(known)}"
-            raise UsageError(f"--size: {model.name} has no `{name}`; {more}")
-        if number < 1 and name in sized_sorts(model):
-            raise UsageError(f"--size: there is at least one {name}")
-        if number > 1 and name in sized_sorts(model) and is_single(model, name):
-            raise UsageError(f"--size: {name} is a `single` role, so it has one node")
-        if number > _RADIUS and name in integers:
-            raise UsageError(f"--size: {name} is at most {_RADIUS}")
-        if number < 1 and name in limits:
-            raise UsageError(f"--size: {name} is at least 1")
-        if number > _LENGTH and name in (*lengths, *limits):
-            raise UsageError(f"--size: {name} is at most {_LENGTH}")
-    # The length of one sort of lists comes after that of all, and so replaces it.
-    given = {one: sizes[name] for name in lengths if name in sizes for one in lengths[name]}
-    others = {named.get(n, n): sizes[n] for n in sizes if n not in lengths}
-    return others | given

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from difflib import get_close_matches
@@ -18,6 +19,7 @@ from accordant.api.executions import save_executions
 from accordant.api.inferred import INFER_SECONDS, verify_with_found
 from accordant.api.result import UNFINISHED, Views, Warnings
 from accordant.api.result_cache import ResultCache
+from accordant.api.sizes import checked_sizes, sized_for
 from accordant.api.verdicts import Settings, VerifyResult
 from accordant.cache import Cache, default_directory
 from accordant.deadline import OutOfTime, budget, limited
@@ -31,7 +33,7 @@ from accordant.report.ci.verify import of_diagnostics, of_report
 from accordant.report.html.document import Part
 from accordant.report.json.verify import report_data
 from accordant.report.text.verify import Verdicts, text_report
-from accordant.verdict import NotReached, Proved, Reachable, Report, Result, report_so_far
+from accordant.verdict import NotReached, Proved, Reachable, Report, Result, Unknown, report_so_far
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import Crew
@@ -46,13 +48,13 @@ def prove_all(
     """Verify specs. With `only`, those that have none of the names are left out."""
     compiled = [compile_within(path, settings.timeout) for path in paths]
     _check_names(settings.only, compiled)
-    results = []
+    results, models = [], [one.model for one in compiled]
     with worker_pool(settings.workers) as pool:
         for one in compiled:
             call.begin(one.model.name, Warnings.of(one.warnings))
             if settings.only and not {*settings.only} & {*names_of(one.model)}:
                 continue
-            report, text = _streamed(one, settings, pool, call)
+            report, text = _streamed(one, sized_for(one.model, settings, models), pool, call)
             results.append(call.report(result_of(one, report, text)))
             if _is_settled(report):
                 stored.store(result_of(one, _as_cached(report)))
@@ -73,6 +75,7 @@ def prove(
     """Verify one spec. Without `search`, no counterexamples are looked for."""
     only = tuple(name for name in settings.only if name in names_of(one.model))
     options = options_of(settings, pool, only, search)
+    options = dataclasses.replace(options, sizes=checked_sizes(one.model, settings))
     with interruptible(give_up=None):
         with budget(settings.timeout) as deadline:
             seconds = infer_seconds(settings, settings.timeout)
@@ -191,6 +194,8 @@ def _is_settled(report: Report) -> bool:
     """Whether more time would change nothing: all is proved, or refuted by an execution."""
     if any(finding.kind == "unseen_action" for finding in report.findings):
         return False  # with more time it may be shown to be unreachable
+    if any(isinstance(result.with_loss, Unknown) for result in report.possibilities):
+        return False
     return report.status == "proved" or (
         report.status == "refuted"
         and not any(finding.undecided for finding in report.findings)

@@ -33,6 +33,7 @@ class Settings:
     infer_time: float | None = None
     counterexamples: int = 1
     liveness_states: int = LIVENESS_STATES
+    size: tuple[tuple[str, int], ...] = ()
     seed: int = 0
     profile: bool = False
     save_executions: Path | None = None
@@ -53,6 +54,11 @@ class Settings:
         calls.processes(self.jobs)
         if self.mode is not None:
             calls.check_choice("mode", self.mode, *MODES)
+
+
+def size_of(given: Mapping[str, int] | str | None) -> tuple[tuple[str, int], ...]:
+    """Return the argument `size` as a setting."""
+    return tuple(sorted(calls.sizes_of("--size", given).items()))
 
 
 def previous_of(given: calls.PathLike | Iterable[calls.PathLike]) -> tuple[Path, ...]:

@@ -5,14 +5,14 @@ Nothing that proves is imported until it is needed, so a cached result returns a
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from accordant import library
 from accordant.api import calls
 from accordant.api.calls import Callback, PathLike
 from accordant.api.result_cache import ResultCache
-from accordant.api.verdicts import Mode, Settings, VerifyResult, previous_of
+from accordant.api.verdicts import Mode, Settings, VerifyResult, previous_of, size_of
 from accordant.errors import UsageError
 from accordant.modelcheck import LIVENESS_STATES
 
@@ -29,6 +29,7 @@ def verify(
     infer_time: float | None = None,
     counterexamples: int = 1,
     liveness_states: int = LIVENESS_STATES,
+    size: Mapping[str, int] | str | None = None,
     seed: int = 0,
     profile: bool = False,
     details: bool = False,
@@ -57,6 +58,7 @@ def verify(
         infer_time=infer_time,
         counterexamples=counterexamples,
         liveness_states=liveness_states,
+        size=size_of(size),
         seed=seed,
         profile=profile,
         details=details,

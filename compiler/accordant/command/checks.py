@@ -6,7 +6,7 @@ import sys
 from argparse import Namespace
 
 import accordant
-from accordant.api.verdicts import Settings
+from accordant.api.verdicts import Settings, size_of
 from accordant.api.verify import verify_all
 from accordant.command.output import output
 from accordant.command.play_options import players_of
@@ -20,6 +20,7 @@ def settings_of(options: Namespace) -> Settings:
     given = {name: value for name, value in vars(options).items() if name in vars(Settings())}
     given["only"] = tuple(given.get("only", ()))
     given["previous"] = tuple(given.get("previous", ()))
+    given["size"] = size_of(given.get("size"))
     given["cache"] = not options.no_cache and (options.cache or True)
     return Settings(**given, infer=not getattr(options, "no_infer", False))
 
@@ -37,8 +38,8 @@ def build(options: Namespace) -> int:
 
     with output(options, "build") as shown, interruptible():
         how = {"unproved": options.unproved, "check": options.check}
-        build_all(options.files, options.output, settings_of(options), shown, **how)
-    return shown.exit_code
+        results = build_all(options.files, options.output, settings_of(options), shown, **how)
+    return shown.exit_code or max(result.exit_code for result in results)
 
 
 def validate(options: Namespace) -> int:

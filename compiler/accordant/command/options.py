@@ -124,7 +124,7 @@ def _explore_options(commands: argparse._SubParsersAction[Parser]) -> None:
         description=(
             "Run explicit-state model checking on small instances, smallest first, until a claim "
             "is violated. Exit code 0: no violation; 1: a violation, or no initial state; 2: "
-            "invalid input; 3: the search is incomplete."
+            "invalid input; 3: the search is incomplete, or a claim could not fail in it."
         ),
     )
     parser.add_argument("file", type=library.spec, metavar="SPEC")
@@ -186,6 +186,13 @@ def _proof_options(parser: Parser) -> None:
         f"check liveness in up to N states per instance (default {LIVENESS_STATES})",
         LIVENESS_STATES,
     )
+    parser.add_argument(
+        "--size",
+        default="",
+        metavar="NAME=N,…",
+        help="fix numbers of nodes and values, and values of parameters, in the instances for "
+        "liveness and linearizability",
+    )
     _jobs_option(parser, "number of solver processes")
     workers_option(parser, "obligations")
     parser.flag("--no-cache", "do not read or write the cache")
@@ -204,7 +211,8 @@ def _build_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="verify specs and generate their Python modules",
         description=(
             "Verify each spec, generate its Python module, and validate that against the model. "
-            "Unproved specs are refused."
+            "Unproved specs are refused. If only a model-checked claim is undecided, the module is "
+            "written, its header names the claim, and the exit code is 3."
         ),
     )
     parser.add_argument("files", nargs="+", type=library.spec, metavar="SPEC")

@@ -18,14 +18,22 @@ def claims(protocol: checked.Protocol, model_checked: Collection[str] = ()) -> b
     return proofs or marked or asserts or bool(protocol.facts)
 
 
-def proof_text(protocol: checked.Protocol, model_checked: Collection[str]) -> str:
+def proof_text(
+    protocol: checked.Protocol, model_checked: Collection[str], undecided: Collection[str] = ()
+) -> str:
     """Return what is proved of a verified spec, given the claims that were only model checked."""
     proved = claims(protocol, model_checked)
-    if not model_checked:
+    if not model_checked and not undecided:
         return "yes" if proved else "nothing, since the spec claims nothing"
-    names = ", ".join(f"`{name}`" for name in model_checked)
-    limited = f"\nThe linearizability of {names} is model checked in small instances, not proved"
-    return ("yes, except for linearizability." if proved else "nothing.") + limited
+    lines = [
+        ("yes, except for linearizability" if model_checked else "yes") if proved else "nothing"
+    ]
+    if names := ", ".join(f"`{name}`" for name in model_checked if name not in undecided):
+        lines.append(
+            f"The linearizability of {names} is model checked in small instances, not proved"
+        )
+    lines += (f"Open: `{name}` is neither confirmed nor refuted" for name in undecided)
+    return ".\n".join(lines)
 
 
 def assuming(protocol: checked.Protocol) -> list[int]:

@@ -2,3 +2,6 @@
 
 LIVENESS_STATES = 500_000
 """The default limit on the states of one instance for `possible` and `eventually`."""
+
+MORE_TIME = ("--search", "600", "--timeout", "3000")
+"""The options that are suggested where a check of finite instances runs out of time."""

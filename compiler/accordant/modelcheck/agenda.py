@@ -223,9 +223,7 @@ class Agenda:
 
     def _scopes(self, point: _Point) -> Iterator[Scope]:
         sizes = tuple(zip(self._names, point, strict=True))
-        for scope in with_parameters(self._model, sizes, given=self._given):
-            if all(self._given.get(name, value) == value for name, value in scope.parameters):
-                yield scope
+        return with_parameters(self._model, sizes, given=self._given)
 
     def _larger(self, point: _Point) -> Iterator[tuple[float, _Point]]:
         for i, (size, most) in enumerate(zip(point, self._greatest, strict=True)):

@@ -33,12 +33,16 @@ from accordant.model.sorts import (
 )
 from accordant.model.system import FaultyLayout, Model, QuorumLayout, Ticked
 from accordant.model.term import BOOL, INT, Number, Sort, subterms
+from accordant.model.thresholds import quantities
 
 TICKS = "number of ticks"
 """The name in a scope of the most steps in which time passes in one execution."""
 
 _GREATEST = 16
 """The greatest value of a parameter that is tried where none up to the sizes is allowed."""
+
+_LITERALS = 8
+"""How many values at and above the spec's literals are tried for one parameter."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -227,7 +231,7 @@ def with_parameters(
     quorums and numbers of faulty nodes as one before. Greater parameters (more faults) come first:
     they are where a wrong threshold shows. They are no greater than the largest sort, unless the
     spec assumes that: then the least that it allows are taken. Every value of a parameter that is
-    used as an integer makes another scope, and such a parameter can be `given` any value.
+    used as an integer makes another scope. A parameter can be `given` any value.
     """
     if free_quorums or not model.assumptions:
         candidate = Scope(sizes, (), free_quorums)
@@ -235,22 +239,73 @@ def with_parameters(
             yield candidate
         return
     most = max((size for _, size in sizes), default=1)
-    integers = {s.declared for d in model.sorts_of(IntegerSort) for s in d.parameters}
-    fixed = {name: value for name, value in given.items() if name in integers}
+    integers = _integer_parameters(model)
+    fixed = {a.parameter: given[a.parameter] for a in model.assumptions if a.parameter in given}
     assumed = list(_assumed(model, sizes, range(most, -1, -1), fixed))
     greater: Sequence[int] = range(_GREATEST + 1)
     if integers and not assumed:
         bounds = (axiom.formula for axiom in model.axioms if axiom.origin == "parameter")
         literals = {t.value for bound in bounds for t in subterms(bound) if isinstance(t, Number)}
-        greater = sorted({*greater, *(abs(n) + d for n in literals for d in (0, 1))})
+        near = (abs(n) + d for n in (*literals, *fixed.values()) for d in (0, 1))
+        greater = sorted({*greater, *near})
     seen: set[tuple[object, ...]] = set()
     for candidate in assumed or islice(_assumed(model, sizes, greater, fixed), 1):
         quorums = tuple(quorum_sets(quorum, candidate) for quorum in model.quorums)
-        faults = tuple(most_faulty(byzantine, candidate) for byzantine in model.byzantine)
+        faulty = tuple(most_faulty(byzantine, candidate) for byzantine in model.byzantine)
         values = tuple(value for name, value in candidate.parameters if name in integers)
-        if all(quorums) and (quorums, faults, values) not in seen:
-            seen.add((quorums, faults, values))
+        if all(quorums) and (quorums, faulty, values) not in seen:
+            seen.add((quorums, faulty, values))
             yield candidate
+
+
+def _integer_parameters(model: Model) -> set[str]:
+    return {s.declared for d in model.sorts_of(IntegerSort) for s in d.parameters}
+
+
+def varied(
+    model: Model, sizes: tuple[tuple[str, int], ...], given: Mapping[str, int] = {}
+) -> dict[Scope, bool]:
+    """Return the scopes of `with_parameters`, and more for the integer parameters not `given`.
+
+    These take their two least values in all combinations; such scopes are *basic*, and map to true.
+    One at a time, each also takes its third value, and those at and above the spec's literals.
+    """
+    found = dict.fromkeys(with_parameters(model, sizes, given=given), True)
+    names = sorted(_integer_parameters(model) - given.keys()) if found else []
+
+    def scopes(values: Mapping[str, int]) -> list[Scope]:
+        return list(with_parameters(model, sizes, given={**given, **values}))
+
+    least, further = list[list[int]](), list[Scope]()
+    for name in names:
+        low = min(dict(scope.parameters)[name] for scope in found)
+        allowed = (n for n in range(low, low + _GREATEST) if scopes({name: n}))
+        least.append([*islice(allowed, 2)])
+        near = sorted({n + d for n in integer_range(model, {}, 0) for d in (0, 1) if n + d > low})
+        for value in (*least[-1], *islice(allowed, 1), *near[:_LITERALS]):
+            further += scopes({name: value})[-1:]
+    for row in product(*least) if names else ():
+        found |= dict.fromkeys(scopes(dict(zip(names, row, strict=True))), True)
+    return found | {scope: False for scope in further if scope not in found}
+
+
+def faults(model: Model, scope: Scope) -> set[str]:
+    """Return the roles that can have a faulty node in an instance, and its positive parameters."""
+    faulty = {one.role.name for one in model.byzantine if most_faulty(one, scope)}
+    return faulty | {name for name, value in scope.parameters if value > 0}
+
+
+def counted_roles(model: Model) -> frozenset[str]:
+    """Return the roles on whose number of nodes a quorum, a fault or a parameter depends."""
+    totals = (q for one in model.assumptions for q in quantities(one.condition))
+    return voters_of(model).union(q.name for q in totals if q.kind == "total")
+
+
+def size_option(model: Model, scope: Scope) -> tuple[str, str]:
+    """Return the command-line option that selects an instance."""
+    sizes = scope.named_sizes(model) | dict(scope.parameters)
+    left_out = {*(sort.name for sort in model.singles), *length_names(model), integer_name(model)}
+    return "--size", ",".join(f"{name}={n}" for name, n in sizes.items() if name not in left_out)
 
 
 def _assumed(
@@ -258,17 +313,20 @@ def _assumed(
     sizes: tuple[tuple[str, int], ...],
     values: Sequence[int],
     fixed: Mapping[str, int],
+    chosen: tuple[tuple[str, int], ...] = (),
 ) -> Iterator[Scope]:
     """Yield scopes of these sizes with such `values` of the parameters as the spec assumes."""
-    names = [assumption.parameter for assumption in model.assumptions]
-    for row in product(*((fixed[name],) if name in fixed else values for name in names)):
-        candidate = Scope(sizes, tuple(zip(names, row, strict=True)))
-        totals, parameters = dict(candidate.sizes), dict(candidate.parameters)
-        if all(
-            evaluate_condition(assumption.condition, 0, totals, parameters)
-            for assumption in model.assumptions
-        ):
-            yield candidate
+    known = dict(chosen)
+    for condition in (assumption.condition for assumption in model.assumptions):
+        decided = all(q.name in known for q in quantities(condition) if q.kind == "parameter")
+        if decided and not evaluate_condition(condition, 0, dict(sizes), known):
+            return
+    if len(chosen) == len(model.assumptions):
+        yield Scope(sizes, chosen)
+        return
+    name = model.assumptions[len(chosen)].parameter
+    for value in (fixed[name],) if name in fixed else values:
+        yield from _assumed(model, sizes, values, fixed, (*chosen, (name, value)))
 
 
 def quorum_sets(quorum: QuorumLayout, scope: Scope) -> tuple[tuple[int, ...], ...]:

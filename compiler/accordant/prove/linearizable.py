@@ -136,6 +136,7 @@ def _result(
         options.liveness_states,
         options.cache,
         suspect if isinstance(suspect, Reachable) else None,
+        dict(options.sizes),
     )
     return LinearizabilityResult(claim, verdict, marks)
 

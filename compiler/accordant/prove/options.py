@@ -28,6 +28,7 @@ class VerifyOptions:
     `crew`: who proves obligations, in place of `jobs` processes here.
     `liveness_states`: the limit on the states of an instance for `possible`, `eventually` and
     `linearizable`. `objects`: whether to decide the latter; else marks count only as properties.
+    `sizes`: the sizes and parameters that are fixed in those instances, by their names in a scope.
     `vacuity`: false only where the caller checks a larger system for it.
     `endless`: whether the search beside inference may use all of inference's time, if that is more
     than `search_seconds`, and go on to ever larger instances.
@@ -46,6 +47,7 @@ class VerifyOptions:
     counterexample_seconds: float = 10.0
     crew: Crew | None = None
     liveness_states: int = LIVENESS_STATES
+    sizes: tuple[tuple[str, int], ...] = ()
     objects: bool = True
     vacuity: bool = True
     endless: bool = False

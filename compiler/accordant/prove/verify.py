@@ -603,9 +603,8 @@ class _Verification:
                 continue
             self.progress(0, 1, f"checking that {possibility.name} stays reachable")
             seconds = min(_POSSIBLE_SHARE * self.options.search_seconds, self.left)
-            result = decide(
-                self.model, possibility, seconds, self.options.cache, self.options.liveness_states
-            )
+            limits = self.options.liveness_states, dict(self.options.sizes)
+            result = decide(self.model, possibility, seconds, self.options.cache, *limits)
             self.tell(result)
             yield result
 
@@ -618,9 +617,8 @@ class _Verification:
                 continue
             self.progress(0, 1, f"checking liveness of {eventuality.name}")
             seconds = min(_POSSIBLE_SHARE * self.options.search_seconds, self.left)
-            result = decide(
-                self.model, eventuality, seconds, self.options.cache, self.options.liveness_states
-            )
+            limits = self.options.liveness_states, dict(self.options.sizes)
+            result = decide(self.model, eventuality, seconds, self.options.cache, *limits)
             self.tell(result)
             yield result
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, TypeAlias
@@ -16,6 +17,7 @@ from typing import Any, TypeAlias
 import pytest
 
 from accordant.api.result import outcomes_of, part_of
+from accordant.api.sizes import known_names
 from accordant.api.verify import verify_all
 from accordant.command.checks import settings_of
 from accordant.command.options import command_line
@@ -45,7 +47,8 @@ class SpecFile(pytest.File):
     def collect(self) -> Iterator[pytest.Item]:
         """Yield a test for each claim. What is wrong with the spec itself is told at once."""
         try:
-            self.claims = tuple(_claims(compile_file(self._named)))
+            one = compile_file(self._named)
+            self.claims, self._sizes = tuple(_claims(one)), known_names(one.model)
         except SpecError as error:
             from accordant.diagnostics.render import render
 
@@ -66,7 +69,9 @@ class SpecFile(pytest.File):
         try:
             options = command_line().parse_args(arguments)
             with page_file(options.report, "verify") as page:
-                (result,) = verify_all(options.files, settings_of(options))
+                settings = settings_of(options)  # shared by all specs, which have different sizes
+                size = tuple(pair for pair in settings.size if pair[0] in self._sizes)
+                (result,) = verify_all(options.files, replace(settings, size=size))
                 page.end(partial(part_of, result))
         except UsageError as error:
             raise Refused(f"accordant_options: {error}") from None

@@ -26,7 +26,7 @@ from accordant.modelcheck.explicit.starts import begin as begin
 from accordant.modelcheck.explicit.starts import shortest_bound as shortest_bound
 from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets, minimum_sizes
 from accordant.modelcheck.random_walks import Walks
-from accordant.modelcheck.scope import TICKS, Scope, Sizes, with_parameters
+from accordant.modelcheck.scope import TICKS, Scope, Sizes, varied
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler
 from accordant.native.engine import Limits, Progress, Stop
@@ -140,9 +140,8 @@ def instances(
         if chosen in tried:
             continue
         tried.add(chosen)
-        for scope in with_parameters(model, chosen, given=given):
-            wanted = all(given.get(name, value) == value for name, value in scope.parameters)
-            if scope not in seen and wanted:
+        for scope in varied(model, chosen, given):
+            if scope not in seen:
                 seen.add(scope)
                 yield scope
 

@@ -4,11 +4,15 @@ The instances have up to three nodes of a role and three operations, and more no
 needs them. Each is visited completely if it has few enough states. A larger one is searched in
 part: with the losses of `with_losses`, and with levels of a limited width. These limits count
 states, never seconds, so that a slow machine gives `unknown` and not a weaker `holds`.
+
+One node is trivially consistent with itself. So the claim holds only if operations are answered in
+complete instances with two different numbers of nodes, and with two values of each parameter, as
+far as the spec and the given sizes allow them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -22,7 +26,7 @@ from accordant.finite.successors import initial_structure, machine
 from accordant.model.sorts import ListSort, OpaqueSort, RoleSort
 from accordant.model.system import GivenStep, Linearizability, Model, Requested, Scenario
 from accordant.model.term import symbols_of
-from accordant.model.thresholds import quantities
+from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
@@ -37,7 +41,7 @@ from accordant.modelcheck.linearizability.slots import (
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import is_broken, replay
 from accordant.modelcheck.scenarios import search as scenarios
-from accordant.modelcheck.scope import Scope, Sizes, most_faulty, voters_of, with_parameters
+from accordant.modelcheck.scope import Scope, Sizes, counted_roles, faults, varied, voters_of
 from accordant.modelcheck.search import Search
 from accordant.modelcheck.untimed import claims, retimed, untimed
 from accordant.native.build import NoCompiler, TooLarge, compiler
@@ -57,7 +61,7 @@ _PLANS = ((1, 2), (1, OPERATIONS), (2, 2), (3, 2), (2, OPERATIONS), (3, OPERATIO
 """Nodes of a role and operations, in the order in which they are checked."""
 
 _LARGER = range(4, 8)
-"""Nodes of a role that are tried if no instance of `_PLANS` has one of the `_faults`."""
+"""Nodes of a role that are tried if no instance of `_PLANS` has one of the `faults`."""
 
 _CLIENTS = 2
 """Nodes at most of a role that takes requests and has no quorum."""
@@ -82,18 +86,19 @@ def decide(
     states: int,
     cache: Cache | None = None,
     suspect: Reachable | None = None,
+    sizes: Mapping[str, int] = {},
 ) -> Possible | Reachable | Unknown:
     """Return the verdict on a claim. `suspect` is an execution that violates its marks."""
     if suspect is not None and (found := _confirmed(model, claim, suspect)) is not None:
         return found
-    key = key_of(_alone(model), claim, states, compiler())
+    key = key_of(_alone(model), claim, states, dict(sizes), compiler())
     if cache is not None and (known := cache.get(key, Possible)) is not None:
         return known
-    survey = _Survey(_alone(model), claim, Deadline(seconds), states)
+    survey = _Survey(_alone(model), claim, Deadline(seconds), states, sizes)
     try:
         verdict = limited(seconds, survey.verdict)
     except OutOfTime:
-        return Unknown(f"out of time with {survey.stage}; raise --search and --timeout")
+        return Unknown(f"out of time with {survey.stage}; raise --search and --timeout", MORE_TIME)
     except MemoryError:
         return Unknown(f"out of memory with {survey.stage}; lower --liveness-states")
     if cache is not None and isinstance(verdict, Possible):
@@ -124,8 +129,10 @@ def history_of(model: Model, claim: Linearizability, trace: Trace) -> History:
     return history
 
 
-def instances(model: Model, claim: Linearizability) -> Iterator[tuple[Scope, int]]:
-    """Yield the instances to check, each with its number of operations.
+def instances(
+    model: Model, claim: Linearizability, fixed: Mapping[str, int] = {}
+) -> Iterator[tuple[Scope, int]]:
+    """Yield the instances to check, with the `fixed` sizes, each with its number of operations.
 
     Each operation can have an identifier of its own and take a new value of each ordered type.
     """
@@ -136,7 +143,8 @@ def instances(model: Model, claim: Linearizability) -> Iterator[tuple[Scope, int
     def scopes(nodes: int, count: int, given: dict[str, int]) -> Iterator[Scope]:
         given |= {sort.name: count for sort in identifier_sorts(model, claim) if sort in opaque}
         sizes = Sizes(nodes, 2, count + 1, integer=count, length=count, link=count)
-        return with_parameters(model, tuple(sizes.by_name(model, given).items()))
+        named = tuple(sizes.by_name(model, {**given, **fixed}).items())
+        return (s for s, basic in varied(model, named, fixed).items() if basic or count == 2)
 
     seen: set[tuple[Scope, int]] = set()
     for nodes, count in _PLANS:
@@ -144,21 +152,27 @@ def instances(model: Model, claim: Linearizability) -> Iterator[tuple[Scope, int
             if (scope, count) not in seen:
                 seen.add((scope, count))
                 yield scope, count
-    totals = (q for one in model.assumptions for q in quantities(one.condition))
-    counted = voters_of(model).union(q.name for q in totals if q.kind == "total")
-    covered = {fault for scope, _ in seen for fault in _faults(model, scope)}
+    counted = counted_roles(model)
+    covered = {fault for scope, _ in seen for fault in faults(model, scope)}
     for nodes in _LARGER:
         for scope in scopes(nodes, 2, {role: 1 for role in roles if role not in counted}):
-            if (scope, 2) not in seen and (not seen or not _faults(model, scope) <= covered):
+            if (scope, 2) not in seen and (not seen or not faults(model, scope) <= covered):
                 seen.add((scope, 2))
-                covered |= _faults(model, scope)
+                covered |= faults(model, scope)
                 yield scope, 2
 
 
-def _faults(model: Model, scope: Scope) -> set[str]:
-    """Return the roles that can have a faulty node in an instance, and its positive parameters."""
-    faulty = {one.role.name for one in model.byzantine if most_faulty(one, scope)}
-    return faulty | {name for name, value in scope.parameters if value > 0}
+def _unvaried(model: Model, planned: Sequence[Scope], checked: Sequence[Scope]) -> str | None:
+    """Return what has several values in the planned instances, but only one in the checked ones."""
+
+    def values(scope: Scope) -> dict[str, object]:
+        nodes = tuple(scope.size(d.sort.name) for d in model.sorts_of(RoleSort))
+        return {"number of nodes": nodes} | {f"value of {p}": n for p, n in scope.parameters}
+
+    for name in values(planned[0]):
+        if len({values(s)[name] for s in checked}) < 2 <= len({values(s)[name] for s in planned}):
+            return name
+    return None
 
 
 def _begins(claim: Linearizability, trigger: object) -> bool:
@@ -213,16 +227,22 @@ class _Outcome:
 
 class _Survey:
     def __init__(
-        self, model: Model, claim: Linearizability, deadline: Deadline, states: int
+        self,
+        model: Model,
+        claim: Linearizability,
+        deadline: Deadline,
+        states: int,
+        sizes: Mapping[str, int],
     ) -> None:
+        self._sizes = sizes
         self._model, self._claim, self._deadline, self._states = model, claim, deadline, states
         self._answered = False  # in the present instance
         self.stage = "the first instance"
 
     def verdict(self) -> Possible | Reachable | Unknown:
         explored, skipped, large = list[Explored](), list[Skipped](), list[tuple[Scope, int]]()
-        planned, reason = list(instances(self._model, self._claim)), ""
-        answered = False
+        planned, reason = list(instances(self._model, self._claim, self._sizes)), ""
+        answered = list[Scope]()
         for number, (scope, count) in enumerate(planned, 1):
             timed = with_slots(self._model, self._claim, count)
             derived = untimed(timed, claims(timed))
@@ -241,19 +261,23 @@ class _Survey:
                 skipped.append(Skipped(self.stage, outcome.reason, outcome.states))
                 reason = reason or f"{outcome.reason} with {self.stage}"
             elif outcome.states:
-                answered |= self._answered
+                answered += [scope] * self._answered
                 lists = " or longer list" if derived.sorts_of(ListSort) else ""
                 lacks = (f"integer{lists}",) if outcome.limited else ()
                 explored.append(Explored(self.stage, outcome.states, lacks))
+        more = ("--liveness-states", str(10 * self._states)) if large else ()
         if answered:
-            return Possible(tuple(explored), tuple(skipped))
+            if (single := _unvaried(self._model, [s for s, _ in planned], answered)) is None:
+                return Possible(tuple(explored), tuple(skipped))
+            only = f"operations are answered in complete instances for only one {single}"
+            return Unknown(f"{only}: {reason}" if reason else only, more)
         if reason:  # solvers and random executions may still get further
             derived = with_slots(self._model, self._claim, OPERATIONS)
             with suppress(OutOfTime):
                 found = Search(derived).find_violation(None, self._deadline.remaining / 2)
                 if isinstance(found, Reachable):
                     return found
-        return Unknown(reason or "no operation is answered in a completely checked instance")
+        return Unknown(reason or "no operation is answered in a completely checked instance", more)
 
     def _instance(
         self, model: Model, scope: Scope, count: int, large: bool, last: bool
@@ -334,4 +358,5 @@ class _Survey:
 
 
 def _includes(scope: Scope, other: Scope) -> bool:
-    return all(scope.size(name) >= size for name, size in other.sizes)
+    own = dict((*scope.sizes, *scope.parameters))
+    return all(own[name] >= size for name, size in (*other.sizes, *other.parameters))

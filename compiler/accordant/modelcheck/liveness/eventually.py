@@ -14,12 +14,13 @@ Only of the values of the property's variables those are left out that are other
 fair. "Holds" is said of instances whose states were all visited, and of nothing else. An execution
 may come to where something could happen, had the instance a further value of an ordered type or a
 further set. It is a counterexample if it repeats with ever greater values (see `livelock`).
-Otherwise it stays open, and the verdict names these types. `survey` chooses the instances.
+Otherwise it stays open, and the verdict names these types. For each number of nodes at which the
+goal is ever pending, some instance must have enough values to decide the property (see `bounds`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import compress, islice
 
@@ -31,24 +32,29 @@ from accordant.finite.links import compacted
 from accordant.finite.naming import Naming
 from accordant.finite.structure import Row, Structure
 from accordant.finite.unbounded import Unbounded
+from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Eventuality, Model
+from accordant.model.term import Sort
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.initial_states import starts
+from accordant.modelcheck.liveness.bounds import is_cut_short
 from accordant.modelcheck.liveness.expiry import Expiries
 from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, labelled
-from accordant.modelcheck.liveness.instances import TIMED, Survey, cached, with_sets, with_ticks
+from accordant.modelcheck.liveness.instances import TIMED, Survey, with_sets, with_ticks
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
 from accordant.modelcheck.liveness.links import DEAFENING
-from accordant.modelcheck.liveness.livelock import find_livelock, shiftable
+from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
 from accordant.modelcheck.replay import ReplayError
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.scope import Scope, size_option
 from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import TooLarge
 from accordant.verdict import (
     Endless,
     EventualityResult,
+    Explored,
     Reachable,
+    Skipped,
     Unknown,
 )
 from accordant.verdict import Step as Taken
@@ -60,6 +66,9 @@ _SPURIOUS = Unknown(
 _LIVELOCKS = 4
 """How many instances are searched for a livelock again, with more ordered values."""
 
+_FURTHER = (4, 7)
+"""Ordered values above zero, for each owner, in further attempts at an instance that is open."""
+
 
 def decide(
     model: Model,
@@ -67,6 +76,7 @@ def decide(
     seconds: float,
     cache: Cache | None = None,
     states: int = LIVENESS_STATES,
+    sizes: Mapping[str, int] = {},
 ) -> EventualityResult:
     """Return the verdict on an `eventually`, within about `seconds` and `states` per instance.
 
@@ -79,8 +89,8 @@ def decide(
         plain, claim = expiries.model, expiries.claim
     if plain is None:
         return EventualityResult(eventuality, TIMED)
-    survey = _LeadsTo(compacted(plain), claim, Deadline(seconds), states)
-    verdict = cached(model, eventuality, states, cache, survey.verdict)
+    survey = _LeadsTo(compacted(plain), claim, Deadline(seconds), states, sizes)
+    verdict = survey.cached(cache, claim)
     if expiries is not None and isinstance(verdict, Reachable):
         return EventualityResult(
             eventuality, expiries.confirmed(retimed(plain, verdict)) or _SPURIOUS
@@ -89,10 +99,17 @@ def decide(
 
 
 class _LeadsTo(Survey):
-    def __init__(self, model: Model, claim: Eventuality, deadline: Deadline, states: int) -> None:
-        super().__init__(model, labelled(model, claim), deadline, states)
+    def __init__(
+        self,
+        model: Model,
+        claim: Eventuality,
+        deadline: Deadline,
+        states: int,
+        sizes: Mapping[str, int],
+    ) -> None:
+        super().__init__(model, labelled(model, claim), deadline, states, sizes)
         self._claim = claim
-        self._due = self._comes = False
+        self._due, self._comes = set[Scope](), False
 
     def check(
         self, instance: Instance, scope: Scope, needed: bool
@@ -101,13 +118,22 @@ class _LeadsTo(Survey):
         for row in instance.rows():
             self.deadline.check()
             found = space.search(instance.row_number(row))
-            self._due, self._comes = self._due or found.due, self._comes or found.comes
+            self._due |= {scope} if found.due else set()
+            self._comes |= found.comes
             if found.fair:
                 return self._lasso(instance, scope, row)
             small = len(space.marks) <= STAGE
             if small and found.missing and (refuted := self._livelock(instance, scope, row)):
                 return refuted
             missing |= found.missing
+        if scope not in self.tested:
+            rows = sum(1 << instance.row_number(row) for row in instance.rows())
+            if any(mark.before & ~mark.after & rows for mark in space.marks):
+                self.tested.add(scope)
+        decided = self._nodes(scope) in map(self._nodes, self.deciding)
+        unseen = missing and scope not in self.open
+        if unseen and (decided or is_cut_short(instance, self.deadline)):
+            self.open.add(scope)
         asked, lacks = self.asked, set[str]()
         for action, sorts in zip(asked.model.actions[asked.actions :], asked.lacks, strict=True):
             if sorts and any(missing & instance.rows_of(u.symbol) for u in action.updates):
@@ -120,7 +146,8 @@ class _LeadsTo(Survey):
         return lacks
 
     def conclude(self) -> Reachable | Unknown | None:
-        wider = dict.fromkeys(map(self._widened, self.explored))
+        lacking = sorted(self.explored, key=lambda scope: not self.explored[scope].lacks)
+        wider = dict.fromkeys(self._widened(scope, shiftable(self.asked)) for scope in lacking)
         for scope in islice((s for s in wider if s not in self.explored), _LIVELOCKS):
             known = with_sets(self.model, scope)
             if known is None:
@@ -135,21 +162,61 @@ class _LeadsTo(Survey):
                             return self._lasso(instance, scope, row)
                         if refuted := self._livelock(instance, scope, row):
                             return refuted
-        *_, largest = self.explored.values()
-        if not self._due:
-            return Unknown(f"the premise never holds with {largest.sizes}, or in smaller instances")
-        if not self._comes:
-            return Unknown(
-                f"no execution reaches the goal with {largest.sizes}, or in smaller instances"
-            )
-        return None
+        if self._due.isdisjoint(self.explored):
+            return self.untested("the premise never holds")
+        if self.tested.isdisjoint(self.explored):
+            return self.untested("the goal already holds wherever the premise does")
+        undecided = {self._nodes(s): s for s in self.explored if s in self.open}
+        for nodes in undecided.keys() & set(map(self._nodes, self.deciding)):
+            del undecided[nodes]
+        for scope in undecided.values():
+            if found := self._with_more_values(scope):
+                return found
+        return None if self._comes else self.untested("no execution reaches the goal")
 
-    def _widened(self, scope: Scope) -> Scope:
-        """Return the scope with enough values for each node to raise its own more than once."""
-        for sort in shiftable(self.asked):
+    def _nodes(self, scope: Scope) -> object:
+        """Return what instances share that differ only in their bounds on executions."""
+        sorts = (*self.model.sorts_of(RoleSort), *self.model.sorts_of(OpaqueSort))
+        return tuple(scope.size(d.sort.name) for d in sorts), scope.parameters
+
+    def _with_more_values(self, scope: Scope) -> Reachable | Unknown | None:
+        """Try to decide an open instance with more ordered values; None if it may pass."""
+        lacks, sorts = " or ".join(self.explored[scope].lacks), raised_sorts(self.asked)
+        optional = self.deciding and self._nodes(scope) not in map(self._nodes, self.required)
+        for further in _FURTHER:
+            if (wider := self._widened(scope, sorts, further)) == scope:
+                continue
+            found = self.scope(wider, needed=False, until_open=True)
+            if isinstance(found, Reachable | Unknown):
+                return found
+            if wider in self.open:
+                scope = wider
+            elif isinstance(found, Explored):
+                self.explored[wider] = found
+                return None
+            elif optional and isinstance(found, Skipped) and found.states:
+                self.skipped[wider] = found
+                return None
+            else:
+                break
+        larger = scope
+        for sort in sorts if any(sort.name in lacks for sort in sorts) else (self.model.positions,):
+            larger = (
+                larger if sort is None else larger.resized(sort.name, 2 * scope.size(sort.name))
+            )
+        return Unknown(
+            f"with {scope.describe(self.model)}, an execution needs another {lacks} before it "
+            "reaches the goal, so it may be a livelock",
+            size_option(self.model, larger),
+        )
+
+    def _widened(self, scope: Scope, sorts: Iterable[Sort], further: int = 0) -> Scope:
+        """Return the scope with `further` values for each owner; by default, enough for a shift."""
+        for sort in (sort for sort in sorts if sort.name not in self.sizes):
             owner = self.model.owners.get(sort)
             owners = 1 if owner is None else scope.size(owner.result.name)
-            scope = scope.resized(sort.name, 3 + 2 * owners)
+            size = 1 + further * owners if further else 3 + 2 * owners
+            scope = scope.resized(sort.name, max(size, scope.size(sort.name)))
         return scope
 
     def _lasso(self, instance: Instance, scope: Scope, row: Row) -> Reachable | Unknown:

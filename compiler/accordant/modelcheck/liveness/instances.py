@@ -2,11 +2,14 @@
 
 Every limit here counts states, never seconds. The instances behind a verdict of "holds" are thus
 the same on a slow machine as on a fast one, and if time runs out first the verdict is unknown.
+
+A property holds only if some instance *decides* it: all its states were checked, the property
+could have failed there, and the instance's bounds hid nothing that a subclass of `Survey` needs.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import product
 from typing import TypeAlias
@@ -16,13 +19,14 @@ from msgspec.structs import replace
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.links import burst
-from accordant.finite.rigid import all_sets
+from accordant.finite.rigid import all_sets, constants
 from accordant.finite.structure import Structure, Value
 from accordant.finite.unbounded import SETS
 from accordant.model.layout import leaves
-from accordant.model.sorts import ListSort, SetSort
-from accordant.model.system import Eventuality, Model, Possibility
+from accordant.model.sorts import ListSort, OpaqueSort, OrderedSort, RoleSort, SetSort
+from accordant.model.system import Model
 from accordant.model.term import INT, Sort
+from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.labelled import Instance
@@ -30,7 +34,11 @@ from accordant.modelcheck.scope import (
     Scope,
     Sizes,
     carriers,
-    with_parameters,
+    counted_roles,
+    faults,
+    integer_name,
+    size_option,
+    varied,
     with_range,
 )
 from accordant.modelcheck.untimed import retimed
@@ -52,6 +60,9 @@ _LONGER = 4
 _CAPACITY = 2
 """The capacity of links. A required instance with a full link is checked again with more."""
 
+_LARGER = range(4, 8)
+"""Numbers of nodes that are tried if fewer allow no instance, or none with one of the `faults`."""
+
 _FULL = "place on a full link"
 _CUT = "a step leaves the range of integers"
 _CUT_LISTS = f"{_CUT} or exceeds the length of lists"
@@ -66,33 +77,25 @@ def with_ticks(model: Model, verdict: Verdict) -> Verdict:
     return retimed(model, verdict) if isinstance(verdict, Reachable) else verdict
 
 
-def cached(
-    model: Model,
-    claim: Possibility | Eventuality,
-    states: int,
-    cache: Cache | None,
-    decide: Callable[[], Verdict],
-) -> Verdict:
-    """Return the verdict of `decide`, or an earlier "holds" for the same model and limits."""
-    if cache is None:
-        return decide()
-    key = key_of(replace(model.without_instances, properties=()), claim, states, compiler())
-    if (known := cache.get(key, Possible)) is not None:
-        return known
-    if isinstance(verdict := decide(), Possible):
-        cache.put(key, verdict)
-    return verdict
-
-
 @dataclass
 class Survey:
-    """The check of one property in all small instances; a subclass checks a single one."""
+    """The check of one property in all small instances; a subclass checks a single one.
+
+    `states`: the limit per instance. `sizes`: those that are fixed, and values of parameters.
+    `tested`: the instances in which the property could have failed. `open`: those whose bounds
+    leave it undecided. `check` adds to both.
+    """
 
     model: Model
     asked: Labelled
     deadline: Deadline
     states: int
+    sizes: Mapping[str, int]
     explored: dict[Scope, Explored] = field(default_factory=dict)
+    skipped: dict[Scope, Skipped] = field(default_factory=dict)
+    required: set[Scope] = field(default_factory=set)
+    tested: set[Scope] = field(default_factory=set)
+    open: set[Scope] = field(default_factory=set)
     _large: bool = False
 
     def check(
@@ -103,55 +106,130 @@ class Survey:
 
     def conclude(self) -> Reachable | Unknown | None:
         """Return what overrides "holds" once all instances are checked, if anything."""
-        return None
+        raise NotImplementedError
 
     def prepared(self, start: Structure) -> Structure:
         """Return an initial state with the rigid symbols that `asked` adds to the model."""
         return start
 
+    def plan(self) -> Iterator[tuple[bool, Scope]]:
+        """Yield the instances to check, and whether each is required."""
+        return small_instances(self.model, self.sizes)
+
+    @property
+    def deciding(self) -> list[Scope]:
+        """The instances that decide the property."""
+        return [s for s in self.explored if s in self.tested and s not in self.open]
+
+    def untested(self, reason: str) -> Unknown:
+        """Return the verdict where the property could not fail in any complete instance."""
+        largest = max(reversed(self.explored), key=lambda scope: scope.total)
+        reason += f" with {self.explored[largest].sizes}, or in smaller instances"
+        if any(one.states for one in self.skipped.values()):
+            return Unknown(f"{reason}; larger ones were skipped", self._more_states())
+        larger = largest
+        for declaration in self.model.sorts:
+            sort = declaration.sort
+            grows = isinstance(declaration, RoleSort | OpaqueSort | OrderedSort)
+            if grows and sort not in self.model.singles and sort != self.model.positions:
+                larger = larger.resized(sort.name, larger.size(sort.name) + 1)
+        return Unknown(reason, size_option(self.model, Scope(larger.sizes)) * (larger != largest))
+
+    def _more_states(self) -> tuple[str, str]:
+        return "--liveness-states", str(10 * self.states)
+
+    def cached(self, cache: Cache | None, *question: object) -> Verdict:
+        """Return the `verdict`, or an earlier "holds" for the same question, model and limits."""
+        if cache is None:
+            return self.verdict()
+        model = replace(self.model.without_instances, properties=())
+        plan = tuple((n, s.sizes, s.parameters, s.integers(self.model)) for n, s in self.plan())
+        key = key_of(model, question, plan, tuple(sorted(self.sizes)), self.states, compiler())
+        if (known := cache.get(key, Possible)) is not None:
+            return known
+        if isinstance(verdict := self.verdict(), Possible):
+            cache.put(key, verdict)
+        return verdict
+
     def verdict(self) -> Verdict:
         """Return the verdict. Raises `ReplayError` if the evaluator rejects a counterexample."""
-        skipped: dict[Scope, Skipped] = {}
         stage, cut = "", None
         try:
-            for needed, scope in small_instances(self.model):
+            for needed, scope in self.plan():
                 sizes = scope.describe(self.model)
                 stage = f"with {sizes}"
-                if not needed and any(_includes(scope, other) for other in skipped):
-                    skipped[scope] = Skipped(sizes, "larger than another that was skipped")
+                if scope in self.explored:
                     continue
-                found = self._scope(scope, needed)
-                for larger in _with_wider_ranges(self.model, scope) if cut is None else ():
-                    if _is_cut(found):
-                        wider = self._scope(larger, needed=False)
-                        found = found if isinstance(wider, Skipped) else wider
-                if needed and isinstance(found, Explored) and _FULL in found.lacks:
-                    wider = self._scope(_with_longer_links(self.model, scope), needed=False)
-                    found = found if isinstance(wider, Skipped) else wider
+                if not needed and any(_includes(scope, other) for other in self.skipped):
+                    self.skipped[scope] = Skipped(sizes, "larger than another that was skipped")
+                    continue
+                scope, found = self._with_retries(scope, needed, wider=cut is None)
                 match found:
                     case Skipped(reason=why) if needed and _is_cut(found):  # others may refute it
-                        cut = cut or Unknown(f"{why} with {sizes}")
+                        cut = cut or Unknown(f"{why} with {sizes}", self._more_range(scope))
                     case Explored() as explored if explored.states:
                         self.explored[scope] = explored
-                    case Skipped(reason=reason) if needed:
-                        return Unknown(f"{reason} with {sizes}")
+                        self.required |= {scope} if needed else set()
+                    case Skipped(reason=reason, states=states) if needed:
+                        more = self._more_states() if states else ()
+                        return Unknown(f"{reason} with {sizes}", more)
                     case Skipped() as reason:
-                        skipped[scope] = reason
+                        self.skipped[scope] = reason
                     case Reachable() | Unknown() as verdict:
                         return verdict
             if cut is not None:
                 return cut
             if not self.explored:
-                return Unknown("no instance meets the assumptions")
+                first = next((one.reason for one in self.skipped.values()), None)
+                return Unknown(first or "no instance meets the assumptions")
             stage = "in the search for a livelock"
-            holds = Possible(tuple(self.explored.values()), tuple(skipped.values()))
-            return self.conclude() or holds
+            return self.conclude() or Possible(
+                tuple(self.explored.values()), tuple(self.skipped.values())
+            )
         except OutOfTime:
-            return Unknown(f"out of time {stage}; raise --search and --timeout")
+            return Unknown(f"out of time {stage}; raise --search and --timeout", MORE_TIME)
         except MemoryError:
             return Unknown(f"out of memory {stage}; lower --liveness-states")
 
-    def _scope(self, scope: Scope, needed: bool) -> Explored | Skipped | Reachable | Unknown:
+    def _more_range(self, scope: Scope) -> tuple[str, ...]:
+        names = {INT.name: integer_name(self.model)}
+        lists = (d.sort.name for d in self.model.sorts_of(ListSort))
+        wider = {INT.name: _WIDER} | dict.fromkeys(lists, _LONGER)
+        more = (
+            f"{names.get(name, name)}={2 * max(size, wider[name])}"
+            for name, size in scope.sizes
+            if name in wider
+        )
+        return "--size", ",".join(more)
+
+    def _with_retries(
+        self, scope: Scope, needed: bool, wider: bool
+    ) -> tuple[Scope, Explored | Skipped | Reachable | Unknown]:
+        """Check an instance, and a larger one in its place if its bounds are in the way."""
+        model = self.model
+
+        def retry(larger: Scope, needed: bool = False) -> None:
+            nonlocal scope, found
+            sizes = tuple((name, self.sizes.get(name, size)) for name, size in larger.sizes)
+            if (larger := Scope(sizes, larger.parameters)) != scope:
+                again = self.explored.get(larger) or self.scope(larger, needed)
+                if needed or not isinstance(again, Skipped):
+                    scope, found = larger, again
+
+        found = self.scope(scope, needed)
+        if isinstance(found, Explored) and not found.states:
+            retry(_with_distinct_constants(model, scope), needed)
+        for larger in _with_wider_ranges(model, scope) if wider else ():
+            if _is_cut(found):
+                retry(larger)
+        if needed and isinstance(found, Explored) and _FULL in found.lacks:
+            retry(_with_longer_links(model, scope))
+        return scope, found
+
+    def scope(
+        self, scope: Scope, needed: bool, until_open: bool = False
+    ) -> Explored | Skipped | Reachable | Unknown:
+        """Check one instance. `until_open`: stop as soon as it cannot decide the property."""
         model, sizes = self.model, scope.describe(self.model)
         known = with_sets(model, scope)
         if known is None:
@@ -169,6 +247,8 @@ class Survey:
                 if not isinstance(found := self.check(instance, scope, needed), set):
                     return found
                 lacks |= found
+                if until_open and scope in self.open:
+                    return Skipped(sizes, "it is left open")
             self._large = instance.large
             count += len(instance.space.marks)
             cut = cut or bool(instance.cut_states())
@@ -188,6 +268,16 @@ def _is_cut(found: Explored | Skipped | Reachable | Unknown) -> bool:
     return isinstance(found, Skipped) and found.reason in (_CUT, _CUT_LISTS)
 
 
+def _with_distinct_constants(model: Model, scope: Scope) -> Scope:
+    """Return the scope with a value for each node, of the types that constants have."""
+    nodes = sum(scope.size(d.sort.name) for d in model.sorts_of(RoleSort))
+    results = {symbol.result for symbol in constants(model)} - {model.positions}
+    for d in model.sorts:
+        if isinstance(d, OpaqueSort | OrderedSort) and d.sort in results:
+            scope = scope.resized(d.sort.name, max(nodes, scope.size(d.sort.name)))
+    return scope
+
+
 def _with_wider_ranges(model: Model, scope: Scope) -> list[Scope]:
     """Return the scope with longer lists, with more integers, and with both."""
     longer = scope
@@ -203,27 +293,49 @@ def _with_longer_links(model: Model, scope: Scope) -> Scope:
 
 
 def _includes(scope: Scope, other: Scope) -> bool:
-    """Whether a scope is larger than another in some sort, and smaller in none."""
-    return scope.total > other.total and all(scope.size(n) >= size for n, size in other.sizes)
+    """Whether a scope is larger than another in some sort, and smaller in no sort or parameter."""
+    own = dict((*scope.sizes, *scope.parameters))
+    pairs = (*other.sizes, *other.parameters)
+    return scope.total > other.total and all(own[name] >= size for name, size in pairs)
 
 
-def small_instances(model: Model) -> Iterator[tuple[bool, Scope]]:
-    """Yield instances, small ones first, and whether a verdict needs them.
+def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tuple[bool, Scope]]:
+    """Yield instances with the `given` sizes, small ones first, and whether a verdict needs them.
 
     It needs those of the first two numbers of nodes that the spec's assumptions allow, and of the
-    first one also with three ordered values: what can be done once may not be possible again.
+    first one also with three ordered values: what can be done once may not be possible again. It
+    also needs one with each of the `faults`, even if that takes more nodes.
     """
     allowed: list[int] = []
     seen: set[Scope] = set()
     for nodes, values, ordered in product((1, 2, 3), (1, 2), (2, 3)):
-        sizes = Sizes(role=nodes, opaque=values, ordered=ordered, link=_CAPACITY).by_name(model)
-        for scope in with_parameters(model, tuple(sizes.items())):
+        sizes = Sizes(role=nodes, opaque=values, ordered=ordered, link=_CAPACITY)
+        for scope, basic in _scopes(model, sizes, given):
             if nodes not in allowed:
                 allowed.append(nodes)
-            if scope not in seen:
+            needed = nodes in allowed[:2] if ordered == 2 else nodes == allowed[0]
+            needed &= values == 1
+            if scope not in seen and (basic or needed):
                 seen.add(scope)
-                needed = nodes in allowed[:2] if ordered == 2 else nodes == allowed[0]
-                yield needed and values == 1, with_range(model, scope)
+                yield needed and basic, scope
+    covered = {fault for scope in seen for fault in faults(model, scope)}
+    roles = {d.sort.name for d in model.sorts_of(RoleSort)}
+    others = dict.fromkeys(roles - counted_roles(model), 1)
+    for nodes in _LARGER:
+        sizes = Sizes(role=nodes, opaque=1, ordered=2, link=_CAPACITY)
+        first = not seen
+        for scope, basic in _scopes(model, sizes, {**others, **given}):
+            if scope not in seen and (first or (basic and not faults(model, scope) <= covered)):
+                seen.add(scope)
+                covered |= faults(model, scope)
+                yield basic, scope
+
+
+def _scopes(model: Model, sizes: Sizes, given: Mapping[str, int]) -> Iterator[tuple[Scope, bool]]:
+    """Yield the scopes of `varied`, with their ranges of integers and lists."""
+    for scope, basic in varied(model, tuple(sizes.by_name(model, given).items()), given).items():
+        ranged = tuple((n, given.get(n, size)) for n, size in with_range(model, scope).sizes)
+        yield Scope(ranged, scope.parameters), basic
 
 
 def with_sets(model: Model, scope: Scope) -> dict[Sort, tuple[Value, ...]] | None:

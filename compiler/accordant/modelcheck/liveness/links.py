@@ -201,7 +201,7 @@ def with_endless_copies(model: Model) -> Model:
     return replace(model, actions=tuple(actions))
 
 
-def _with_relations(model: Model, symbols: Collection[Symbol], actions: Sequence[Action]) -> Model:
+def with_relations(model: Model, symbols: Collection[Symbol], actions: Sequence[Action]) -> Model:
     """Return the model with other actions, and with further relations that are empty at first."""
     empty = (Update(symbol, formals(symbol.arguments), FALSE) for symbol in symbols)
     return replace(
@@ -248,7 +248,7 @@ def _with_undelivered(model: Model, without: Collection[str]) -> Model:
         for history, row, _ in deliveries(model, action)
     }
     actions = [_noting(model, action, relations) for action in (*model.actions, *ignoring)]
-    return _with_relations(model, relations.values(), actions)
+    return with_relations(model, relations.values(), actions)
 
 
 def _noting(model: Model, action: Action, relations: Mapping[Symbol, Symbol]) -> Action:
@@ -378,7 +378,7 @@ def _with_stall(model: Model, link: Sequence[Pending]) -> Model:
         assertions=(),
     )
     actions = (replace(a, updates=tuple(map(dropping, a.updates))) for a in model.actions)
-    return _with_relations(model, (stalled,), (*actions, stalling))
+    return with_relations(model, (stalled,), (*actions, stalling))
 
 
 def _without_backlog(model: Model, role: Sort, exempt: bool, seen: Collection[Symbol]) -> Model:
@@ -434,4 +434,4 @@ def _without_backlog(model: Model, role: Sort, exempt: bool, seen: Collection[Sy
         updates=(noted, *clearing(node)),
         assertions=(),
     )
-    return _with_relations(model, (deaf,), (*actions, deafening))
+    return with_relations(model, (deaf,), (*actions, deafening))

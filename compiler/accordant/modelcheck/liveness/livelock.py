@@ -34,12 +34,14 @@ from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import extend, machine
 from accordant.finite.sweeps import swept_above
+from accordant.model.forms import instantiate, lift_conditionals, negation_normal
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.term import (
     BOOL,
     Apply,
     Join,
+    Or,
     Quantified,
     Sort,
     Sum,
@@ -48,6 +50,7 @@ from accordant.model.term import (
     Var,
     children,
     free_variables,
+    subterms,
 )
 from accordant.modelcheck.liveness.fair_cycles import Kind, Step, fair_part, loop
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
@@ -134,11 +137,17 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
     return None
 
 
+def raised_sorts(asked: Labelled) -> list[Sort]:
+    """Return the sorts of which steps take greater values. Positions on links are reused."""
+    fresh = dict.fromkeys(v.sort for action in asked.model.actions for v in action.fresh)
+    return [sort for sort in fresh if sort != asked.model.positions]
+
+
 def shiftable(asked: Labelled) -> dict[Sort, frozenset[Symbol]]:
     """Return the sorts that steps raise and that may be shifted, each with `_searched`."""
-    raised = dict.fromkeys(v.sort for action in asked.model.actions for v in action.fresh)
-    raised.pop(asked.model.positions or BOOL, None)  # they are reused
-    return {sort: found for sort in raised if (found := _searched(asked, sort)) is not None}
+    return {
+        sort: found for sort in raised_sorts(asked) if (found := _searched(asked, sort)) is not None
+    }
 
 
 def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
@@ -173,10 +182,23 @@ def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
             elif update.symbol in asked.kept:
                 terms.append((update.value, update.formals, Apply(update.symbol, update.formals)))
         for term, formals, own in terms:
-            if speech.of_unused(term):
+            if _sees_unused(speech, term, action.parameters):
                 return None
             visit(term, frozenset(v for v in (*chosen, *formals) if v.sort == sort), own)
     return frozenset(found)
+
+
+def _sees_unused(speech: Speech, term: Term, parameters: Sequence[Var]) -> bool:
+    """Whether a quantifier depends on values that neither the state nor a step's parameters use."""
+    named = {p: Apply(Symbol(p.name, (), p.sort, False), ()) for p in parameters}
+    for part in subterms(instantiate(term, {p: named[p] for p in named if p.sort in speech.sorts})):
+        if isinstance(part, Quantified) and speech.open(part):
+            # A witness is needed for one disjunct only, and only for the variables in it.
+            body = negation_normal(lift_conditionals(part.body), part.kind == "exists")
+            for case in body.operands if isinstance(body, Or) else (body,):
+                if speech.open(Quantified("exists", part.variables, case)) & free_variables(case):
+                    return True
+    return False
 
 
 def _shifts(instance: Instance, row: Row) -> Iterator[_Shift]:

@@ -18,11 +18,13 @@ were all visited, and of nothing else. An ordered sort has no greatest value, bu
 has: so a state counts as stuck only if it stays so with further values above all others, however
 many (see `room`). If that is not known, neither is the verdict. Nor is a state stuck from which a
 step leaves the instance's ranges, or which other integers, lists or maps as inputs might help.
+
+A property that holds is checked again with lost messages (see `loss`). That can only add a warning.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import cached_property
 
 from msgspec.structs import replace
@@ -49,15 +51,18 @@ from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.headroom import NOTHING, Room
 from accordant.modelcheck.initial_states import Keys
 from accordant.modelcheck.liveness.fairness import looked_at
-from accordant.modelcheck.liveness.instances import TIMED, Survey, cached, with_ticks
+from accordant.modelcheck.liveness.instances import TIMED, Survey, with_ticks
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import with_endless_copies
+from accordant.modelcheck.liveness.loss import LOSS, with_loss
 from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.untimed import untimed
 from accordant.verdict import (
     PossibilityResult,
+    Possible,
     Reachable,
+    Step,
     Unknown,
 )
 
@@ -73,6 +78,9 @@ _ROUNDS = (1, 2, 4, 8)
 _DOUBTS = 8
 """Stuck states of which that was not found out, after which it is asked of no more."""
 
+_WITH_LOSS = 10
+"""With lost messages, the limit on states is divided by this."""
+
 
 def decide(
     model: Model,
@@ -80,6 +88,7 @@ def decide(
     seconds: float,
     cache: Cache | None = None,
     states: int = LIVENESS_STATES,
+    sizes: Mapping[str, int] = {},
 ) -> PossibilityResult:
     """Return the verdict on a `possible`, within about `seconds` and `states` per instance.
 
@@ -92,9 +101,16 @@ def decide(
     plain = untimed(model, (possibility.formula,))
     if plain is None:
         return PossibilityResult(possibility, TIMED)
-    survey = _Reachability(compacted(plain), possibility, Deadline(seconds), states)
-    verdict = cached(model, possibility, states, cache, survey.verdict)
-    return PossibilityResult(possibility, with_ticks(model, verdict))
+    plain, deadline = compacted(plain), Deadline(seconds)
+    verdict = _Reachability(plain, possibility, deadline, states, sizes).cached(cache, possibility)
+    lossy = with_loss(plain, possibility.formula) if isinstance(verdict, Possible) else None
+    if lossy is None:
+        return PossibilityResult(possibility, with_ticks(model, verdict))
+    survey = _WithLoss(lossy, possibility, deadline, max(1, states // _WITH_LOSS), sizes)
+    survey.shown = plain
+    return PossibilityResult(
+        possibility, verdict, with_ticks(model, survey.cached(cache, possibility))
+    )
 
 
 class _TooMany(Exception):
@@ -102,10 +118,19 @@ class _TooMany(Exception):
 
 
 class _Reachability(Survey):
-    def __init__(self, model: Model, claim: Possibility, deadline: Deadline, states: int) -> None:
+    def __init__(
+        self,
+        model: Model,
+        claim: Possibility,
+        deadline: Deadline,
+        states: int,
+        sizes: Mapping[str, int],
+    ) -> None:
         lasts = [counts(action, claim) for action in model.actions]
-        super().__init__(model, looked_at(model, claim.formula, lasts), deadline, states)
+        super().__init__(model, looked_at(model, claim.formula, lasts), deadline, states, sizes)
         self.possibility = claim
+        self.shown = model  # of which counterexamples are executions
+        self._doubted: int | None = None  # a state that may be stuck
         self._undecided = 0  # stuck states of the instance that more values may help
         self._effort = 0.0  # states that the evaluator may still look at
 
@@ -116,22 +141,46 @@ class _Reachability(Survey):
         self, instance: Instance, scope: Scope, needed: bool
     ) -> Reachable | Unknown | set[str]:
         self._undecided, self._effort = 0, float("inf") if needed else _OPTIONAL
+        self._doubted = None
+        if not all(mark.before for mark in instance.space.marks):
+            self.tested.add(scope)
         stuck, searched = self._stuck(instance), instance.describe(scope.describe(self.model))
         if stuck is not None:
-            trace = instance.trace(self.model, map(instance.step, instance.space.path_to(stuck)))
+            trace = instance.trace(self.shown, self._steps(instance, stuck))
             if instance.space.complete and not self._undecided and not instance.cut_states():
                 searched += ", no execution to such a state is shorter"
             trace = replace(trace, parameters=scope.parameters)
             return Reachable(self.possibility.name, trace, searched)
         if not self._undecided or not instance.space.complete:
             return set()
-        if needed:
-            return Unknown(f"the result depends on values outside the instance, {searched}")
+        self.open.add(scope)
         computed = computed_sorts(self.model)
         further = [d.sort for d in self.model.sorts if d.truncated and d.sort not in computed]
         further += [v.sort for action in self.helping for v in inputs(action, computed - {INT})]
         integers = INT in sorts_inside(self.model, *self.lacking)
-        return {sort.name for sort in further} | ({"integer"} if integers else set())
+        lacks = {sort.name for sort in further} | ({"integer"} if integers else set())
+        if not needed:
+            return lacks
+        steps = self._steps(instance, self._doubted or 0)
+        where = f"after {', '.join(s.action.name for s in steps)}" if steps else "from the start"
+        return Unknown(
+            f"the result depends on values outside the instance, {searched}: {where} the goal is "
+            f"unreachable there, and it is not known whether another {' or '.join(sorted(lacks))} "
+            "would help. Follow these steps with `accordant step`, or state the claim with "
+            "`eventually`, which also finds livelocks"
+        )
+
+    def conclude(self) -> Unknown | None:
+        if self.deciding:
+            return None
+        if self.tested.isdisjoint(self.explored):
+            return self.untested("the formula holds in every state")
+        return Unknown("every instance in which the formula is ever false is left open")
+
+    def _steps(self, instance: Instance, state: int) -> list[Step]:
+        """Return a shortest path. It needs no loss: a message that is not lost need not arrive."""
+        steps = map(instance.step, instance.space.path_to(state))
+        return [step for step in steps if step.action.name != LOSS]
 
     def _stuck(self, instance: Instance) -> int | None:
         """Return the first state from which the formula certainly can't be reached, if any."""
@@ -169,6 +218,8 @@ class _Reachability(Survey):
         if escapes is False:
             return True
         self._undecided += escapes is None
+        if escapes is None and self._doubted is None:
+            self._doubted = state
         instance.space.spread(good, [state])
         return False
 
@@ -235,7 +286,7 @@ class _Reachability(Survey):
         if self.model.positions is None or observed(self.model, (self.possibility.formula,)):
             return None
         model = with_endless_copies(self.model)
-        return _Reachability(model, self.possibility, self.deadline, self.states)
+        return _Reachability(model, self.possibility, self.deadline, self.states, self.sizes)
 
     @cached_property
     def other_picks(self) -> dict[bool, dict[str, Term]]:
@@ -282,6 +333,15 @@ class _Reachability(Survey):
     def room(self) -> Room:
         """What the ways to the formula use of the ordered values."""
         return Room(self.model, self.helping, self.possibility.formula)
+
+
+class _WithLoss(_Reachability):
+    def plan(self) -> Iterator[tuple[bool, Scope]]:
+        """No instance is required: the search for a warning goes on past one that is undecided."""
+        return ((False, scope) for _, scope in super().plan())
+
+    def conclude(self) -> None:
+        """The report says how many instances were checked."""
 
 
 def counts(action: Action, possibility: Possibility) -> bool:

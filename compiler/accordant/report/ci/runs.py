@@ -106,7 +106,7 @@ def of_exploration(
 
     def judge(claim: Property) -> tuple[Result, str]:
         if claim.name in found.unsure:
-            return "skipped", "violated only because a finite instance lacks further values"
+            return "unknown", "violated only because a finite instance lacks further values"
         if not enough:
             return "unknown", f"{claim.name} is not decided: {ending}"
         return "passed", f"not violated in {whole}; not a proof for all sizes"

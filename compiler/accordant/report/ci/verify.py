@@ -6,12 +6,21 @@ What is not all well here is exactly what makes a command's exit code other than
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from accordant.diagnostics import Diagnostic, Severity, Span
 from accordant.model.system import Eventuality, Model, Possibility
 from accordant.report.ci.outcome import Moment, Outcome, Place
 from accordant.report.ci.outcome import Result as Judged
-from accordant.report.text.instances import ending, gaps, seen, skipped
+from accordant.report.text.instances import (
+    assumed,
+    ending,
+    gaps,
+    loss_warning,
+    next_command,
+    seen,
+    skipped,
+)
 from accordant.report.text.plurals import plural
 from accordant.verdict import (
     FactProved,
@@ -94,7 +103,19 @@ def of_report(report: Report, path: str) -> Iterator[Outcome]:
     yield from (_linearizable(report, path, result) for result in report.linearizabilities)
     yield from _others(report, path)
     for possible in report.possibilities:
-        yield _in_instances(report, path, "possible", possible.possibility, possible.verdict)
+        outcome = _in_instances(report, path, "possible", possible.possibility, possible.verdict)
+        yield replace(
+            outcome, details="\n".join((outcome.details, *assumed(report.model, possible)))
+        )
+        if isinstance(stuck := possible.with_loss, Reachable):
+            yield replace(
+                outcome,
+                name=f"{outcome.name} with lost messages",
+                result="warning",
+                message=loss_warning(possible) or "",
+                details=told(report.model, stuck.trace),
+                steps=moments(report.model, stuck.trace),
+            )
     for due in report.eventualities:
         yield _in_instances(report, path, "eventually", due.eventuality, due.verdict)
     yield from (_scenario(report, path, result) for result in report.scenarios)
@@ -270,6 +291,7 @@ def _in_instances(
                 )
         case Unknown(reason=reason):
             judged, message = "unknown", f"{name} is not decided: {reason}"
+            details = f"next: {command}" if (command := next_command(path, name, verdict)) else ""
     return Outcome(path, rule, name, judged, message, place, details, steps)
 
 

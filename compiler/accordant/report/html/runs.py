@@ -79,11 +79,11 @@ def explore_part(one: Compiled, data: Data, text: str) -> Part:
     whole = [
         instance for instance in data["instances"] if instance["complete"] and instance["states"]
     ]
-    lines = text.splitlines()
+    lines, holds = text.splitlines(), data["status"] == "holds"
     return Part(
         title=model.name,
-        tone="bad" if found else "good" if whole else "open",
-        verdict="refuted" if found else "nothing violated" if whole else "unknown",
+        tone="bad" if found else "good" if holds else "open",
+        verdict="refuted" if found else "nothing violated" if holds else "unknown",
         summary=f"{broken} is violated after {plural(len(found[0].steps), 'step')}."
         if found
         else sentence(lines[-1].rpartition(": ")[0]),

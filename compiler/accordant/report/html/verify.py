@@ -183,7 +183,9 @@ def _claims(data: Data, executions: _Executions) -> Iterator[Claim]:
             remarks=(
                 *map(_seen, one["instances"]),
                 *(f"skipped {i['sizes']}: {i['reason']}" for i in one["skipped"]),
-                *_given(one["reason"]),
+                *one["assumes"],
+                *_given(one["warning"] and f"warning: {one['warning']['text']}"),
+                *_given(one["reason"], one["next"] and f"next: {one['next']}"),
             ),
             lines=lines_of(one["place"]),
             execution=executions.index(one["name"]),

@@ -10,20 +10,21 @@ from accordant.model.term import INT
 from accordant.modelcheck.explicit.exhaustive import Exploration
 from accordant.modelcheck.scope import Scope
 from accordant.report.text.executions import trace_data
+from accordant.report.text.explore import unchecked
 from accordant.report.text.links import exclusion_data
 from accordant.verdict import Reachable
 
 
 def exploration_data(
-    model: Model, path: str, found: Exploration, operations: int | None = None
+    model: Model, path: str, found: Exploration, status: str, operations: int | None = None
 ) -> dict[str, Any]:
     """Return everything that is said; keys are always present."""
     execution: Reachable | None = found.found
-    status = "vacuous" if found.is_vacuous else "holds"
     return {
         "file": path,
         "protocol": model.name,
-        "status": status if execution is None else "refuted",
+        "status": status,
+        "reason": unchecked(model, path, found) or None,
         "ending": found.ending,
         "engine": "native" if found.without is None else "evaluator",
         "operations": operations,

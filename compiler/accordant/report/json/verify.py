@@ -12,7 +12,7 @@ from accordant.model.term import Symbol, symbols_of
 from accordant.report.json.proof import checked_data, failure_data, graph_data
 from accordant.report.text.environment import environment
 from accordant.report.text.executions import counterexample_data, trace_data
-from accordant.report.text.instances import ending
+from accordant.report.text.instances import assumed, ending, loss_warning, next_command
 from accordant.report.text.links import exclusion_data
 from accordant.verdict import (
     EventualityResult,
@@ -63,12 +63,12 @@ def report_data(report: Report, path: str) -> dict[str, Any]:
         "declarations": list(_declarations(report.model)),
         "facts": [_fact(result) for result in report.facts],
         "properties": [_property(report, result) for result in report.properties],
-        "linearizabilities": [_linearizable(report, one) for one in report.linearizabilities],
+        "linearizabilities": [_linearizable(report, path, one) for one in report.linearizabilities],
         "possibilities": [
-            _in_instances(report, one.possibility, one) for one in report.possibilities
+            _in_instances(report, path, one.possibility, one) for one in report.possibilities
         ],
         "eventualities": [
-            _in_instances(report, one.eventuality, one) for one in report.eventualities
+            _in_instances(report, path, one.eventuality, one) for one in report.eventualities
         ],
         "scenarios": [_scenario(report, result) for result in report.scenarios],
         "obligations": [_obligation(report, result) for result in report.obligations],
@@ -163,12 +163,12 @@ def _property(report: Report, result: PropertyResult) -> dict[str, Any]:
     return data
 
 
-def _linearizable(report: Report, result: LinearizabilityResult) -> dict[str, Any]:
+def _linearizable(report: Report, path: str, result: LinearizabilityResult) -> dict[str, Any]:
     from accordant.report.text.linearizability import history_data, remarks
 
     claim, verdict, marks = result.claim, result.verdict, result.marks
     found = verdict if isinstance(verdict, Reachable) else None
-    return _in_instances(report, claim, result) | {
+    return _in_instances(report, path, claim, result) | {
         "object": claim.object,
         "by": claim.by,
         "method": "linearization points" if verdict is None else "model checking",
@@ -181,6 +181,7 @@ def _linearizable(report: Report, result: LinearizabilityResult) -> dict[str, An
 
 def _in_instances(
     report: Report,
+    path: str,
     claim: Possibility | Eventuality | Linearizability,
     result: PossibilityResult | EventualityResult | LinearizabilityResult,
 ) -> dict[str, Any]:
@@ -196,7 +197,13 @@ def _in_instances(
         "endless": None,
         "searched": None,
         "reason": None,
+        "next": next_command(path, claim.name, result.verdict),
+        "assumes": list(assumed(report.model, result)),
+        "warning": None,
     }
+    if isinstance(result, PossibilityResult) and isinstance(stuck := result.with_loss, Reachable):
+        execution = trace_data(report.model, stuck.trace)
+        data["warning"] = {"text": loss_warning(result), "execution": execution}
     match result.verdict:
         case Possible(instances=instances, skipped=skipped):
             data["skipped"] = [

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Mapping
 
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.exhaustive import Ending, Exploration, Visited
-from accordant.modelcheck.scope import TICKS
+from accordant.modelcheck.scope import TICKS, Scope, faults, size_option
 from accordant.report.text.executions import trace_diagram, trace_text
 from accordant.report.text.links import exclusion_lines
 from accordant.report.text.plurals import plural
@@ -57,8 +58,46 @@ def exploration_lines(
         yield ""
         yield from trace_diagram(model, found.found.trace).splitlines()
         yield from exclusion_lines(model, found.found)
+    gap = unchecked(model, path, found)
+    yield from [f"  {gap}"] * bool(gap)
     yield ""
-    yield _conclusion(model, found)
+    yield f"{'unknown: ' * bool(gap)}{_conclusion(model, found)}"
+
+
+def unchecked(model: Model, path: str, found: Exploration) -> str:
+    """Say why the complete instances do not support a pass, and what to run; or return nothing."""
+    whole = [v.scope for v in found.visited if v.complete and v.states]
+    if found.found is not None or not whole:
+        return ""
+
+    def run(command: str, *options: str) -> str:
+        return f"run `{shlex.join(('accordant', command, path, *options))}`"
+
+    asserted = [one.name for action in model.actions for one in action.assertions]
+    asked = [*(p.name for p in model.properties if p.kind != "invariant"), *asserted]
+    asked = asked or [p.name for p in model.properties]
+    if not asked and (model.possibilities or model.eventualities):
+        return f"`explore` does not check `possible` or `eventually`; {run('verify')}"
+    small = {name: needs for name, needs in found.too_small_for(model).items() if name in asked}
+    for name, needs in small.items():
+        larger = whole[-1]
+        for sort, size in needs.items():
+            larger = larger.resized(sort, max(size, larger.size(sort)))
+        larger = Scope(larger.sizes)
+        return f"{name} was not checked; {run('explore', *size_option(model, larger))}"
+    if found.unsure:
+        return f"{', '.join(found.unsure)} cannot be decided in these instances; {run('verify')}"
+    covered = {fault for scope in whole for fault in faults(model, scope)}
+    values = {p: {dict(s.parameters)[p] for s in whole} for p, _ in whole[0].parameters}
+    for scope in (v.scope for v in found.visited if not v.complete):
+        new = [p for p, n in scope.parameters if len(values[p]) == 1 and n not in values[p]]
+        if new or not faults(model, scope) <= covered:
+            what = f"another value of {new[0]}" if new else "a faulty node"
+            return (
+                f"no instance with {what} was fully explored; "
+                f"{run('explore', *size_option(model, scope))}"
+            )
+    return ""
 
 
 def _instance(model: Model, instance: Visited) -> str:

@@ -94,12 +94,16 @@ def _status(failure: Failure) -> Iterator[_Block]:
     yield _Block("blocked", [node.name for node in nodes if node.status == "blocked"], 2, ",")
     others = [
         *((r.claim.name, r.status) for r in report.linearizabilities if r.status != "proved"),
-        *((r.possibility.name, r.status) for r in report.possibilities),
+        *(
+            (r.possibility.name, "lossless" if isinstance(r.with_loss, Reachable) else r.status)
+            for r in report.possibilities
+        ),
         *((r.eventuality.name, r.status) for r in report.eventualities),
         *((r.scenario.name, r.status) for r in report.scenarios),
     ]
     words = {"holds": "holds in small instances", "unknown": "is undecided"}
-    others.sort(key=lambda other: other[1] != "unknown")
+    words["lossless"] = "holds in small instances, unless messages are lost"
+    others.sort(key=lambda other: other[1] not in ("unknown", "lossless"))
     yield _Block("also", [f"{name} {words.get(s, s)}" for name, s in others], 1)
     if report.inferred.reason:
         yield _Block("inference", [f"gave up: {report.inferred.reason}"], 2)

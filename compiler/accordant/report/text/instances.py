@@ -2,10 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import shlex
+from collections.abc import Iterable, Iterator
 
+from accordant.model.system import Model
 from accordant.report.text.plurals import plural
-from accordant.verdict import Endless, Explored, Possible, Skipped
+from accordant.verdict import (
+    Endless,
+    Explored,
+    PossibilityResult,
+    Possible,
+    Reachable,
+    Skipped,
+    Unknown,
+)
 
 
 def seen(instance: Explored) -> str:
@@ -30,6 +40,37 @@ def gaps(verdicts: Iterable[object]) -> str:
     }
     parts = [f"{plural(count, 'instance')} {what}" for what, count in counts.items() if count]
     return f"; {', '.join(parts)}" if parts else ""
+
+
+def next_command(path: str, name: str, verdict: object) -> str | None:
+    """Return the command that may decide an undecided claim, if one is known."""
+    if not isinstance(verdict, Unknown) or not verdict.options:
+        return None
+    return shlex.join(("accordant", "verify", path, "--only", name, *verdict.options))
+
+
+def assumed(model: Model, result: object) -> Iterator[str]:
+    """Yield what a `possible` that holds takes for granted."""
+    if not isinstance(result, PossibilityResult) or result.status != "holds":
+        return
+    granted = ["any request can be made"] * bool(model.requests)
+    granted += ["any timer can fire, armed or not"] * bool(model.timers)
+    granted += ["every message that was sent can still arrive"] * bool(model.messages)
+    if granted:
+        yield f"assumes that {'; '.join(granted)}"
+    match result.with_loss:
+        case Possible(instances=instances):
+            decided = plural(sum(not one.lacks for one in instances), "instance")
+            yield f"with lost messages no stuck state was found; {decided} fully checked"
+        case Unknown(reason=reason):
+            yield f"not checked with lost messages: {reason}"
+
+
+def loss_warning(result: object) -> str | None:
+    """Return the warning on a `possible` that lost messages can block."""
+    if not isinstance(result, PossibilityResult) or not isinstance(result.with_loss, Reachable):
+        return None
+    return f"{result.possibility.name} can become unreachable if messages are lost"
 
 
 def ending(endless: Endless, steps: int) -> str:

@@ -139,13 +139,24 @@ def _losses(
         for step in trace.steps
         if step.action.trigger == Crashed(stops=True)
     }
+    endless = execution.endless
+    assert endless is not None
+    # A livelock delivers these in a later repetition, if only to be ignored.
+    raised = {
+        message.name
+        for message in model.messages
+        for history in message.histories
+        if any(sort.name in endless.raised for sort in history.symbol.arguments)
+    }
     for link, sends in links.items():
         if any(end in stopped or end[0].name in idle for end in link):
             continue
+        repeated = {send.message for send in sends if (send.delivered or 0) > endless.again}
         for send in sends:
             name = send.message[0]
-            lost = send.delivered is None and name not in reliable
-            if lost and _has_effect(model, trace, len(trace.steps), link, send.message):
+            if send.delivered is not None or name in reliable | raised or send.message in repeated:
+                continue
+            if _has_effect(model, trace, len(trace.steps), link, send.message):
                 fault = f"the {name} that was sent in step {send.step} is lost"
                 yield Exclusion("reliable", send.step, fault)
 

@@ -10,7 +10,15 @@ from accordant.diagnostics import Span
 from accordant.model.system import Eventuality, Model, Possibility
 from accordant.model.text import show_condition
 from accordant.report.text.environment import environment
-from accordant.report.text.instances import ending, gaps, seen, skipped
+from accordant.report.text.instances import (
+    assumed,
+    ending,
+    gaps,
+    loss_warning,
+    next_command,
+    seen,
+    skipped,
+)
 from accordant.report.text.plurals import plural
 from accordant.report.text.undecided import undecided, violation
 from accordant.verdict import (
@@ -80,7 +88,8 @@ class Verdicts:
 
     def tell(self, result: Result) -> str:
         """Return the lines that can be printed now, with a heading where others begin."""
-        section, lines = self._told(result)
+        section, told = self._told(result)
+        lines = [*told, *(f"      {line}" for line in _advice(self._model, self._path, result))]
         if section != self._section:
             self._section = section
             self._held += f"  {section}\n"
@@ -131,6 +140,21 @@ class Verdicts:
                 lines = (*failure_lines(failure, hint=True), "", _conclusion(report))
                 return self._title() + "".join(f"{line}\n" for line in lines)
         return self.release() + "\n".join(_rest(report)) + "\n"
+
+
+def _advice(model: Model, path: str, result: Result) -> Iterator[str]:
+    """Yield what a model-checked verdict assumes, and the command that may decide it."""
+    yield from assumed(model, result)
+    if warning := loss_warning(result):
+        yield f"warning: {warning}"
+    match result:
+        case (
+            PossibilityResult(possibility=claim)
+            | EventualityResult(eventuality=claim)
+            | LinearizabilityResult(claim=claim)
+        ):
+            if command := next_command(path, claim.name, result.verdict):
+                yield f"next: {command}"
 
 
 _SECTIONS: Mapping[str, str] = {
@@ -328,6 +352,16 @@ def _executions(report: Report) -> Iterator[str]:
             yield f"{names} {is_} violated by this execution ({execution.bound}):"
         yield from _counterexample(report, execution)
         yield from _other_ways(report, group)
+    for result in report.possibilities:
+        if isinstance(stuck := result.with_loss, Reachable):
+            yield ""
+            yield (
+                f"warning: if the messages in flight are lost after this execution, {stuck.name} "
+                f"is unreachable ({stuck.bound}):"
+            )
+            yield from _told(report, stuck)
+            yield ""
+            yield "  Resend them from a timer, or declare them `reliable`."
     for checked in report.linearizabilities:
         if checked.misplaced is not None:
             yield ""
@@ -448,6 +482,7 @@ def _conclusion(report: Report) -> str:
         unchecked += scope(report)
     if undecided := sum(result.status == "unknown" for result in report.in_instances):
         unchecked += f"; {plural(undecided, 'liveness check')} undecided"
+    unchecked += "".join(f"; warning: {w}" for w in map(loss_warning, report.possibilities) if w)
     return f"{_verdict(report)}{unchecked} ({report.seconds:.1f} s)"
 
 
