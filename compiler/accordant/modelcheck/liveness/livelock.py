@@ -39,6 +39,7 @@ from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.term import (
     BOOL,
+    And,
     Apply,
     Join,
     Or,
@@ -168,6 +169,12 @@ def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
             searched |= {v for v in term.variables if v.sort == sort}
         elif isinstance(term, Apply) and term != own and free_variables(term) & searched:
             found.add(term.symbol)
+        elif isinstance(term, And):
+            # A pending message has no value in the gap, so the other conjuncts see none either.
+            for atom in (o for o in term.operands if isinstance(o, Apply) and o != own):
+                if atom.symbol.kind == "pending":
+                    visit(atom, searched, own)
+                    searched = searched.difference(atom.arguments)
         for child in children(term):
             visit(child, searched, own)
 

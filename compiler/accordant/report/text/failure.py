@@ -12,7 +12,7 @@ from accordant.report.proof.graph import Node
 from accordant.report.text.plurals import plural
 from accordant.report.text.relevant import relevant
 from accordant.report.text.undecided import question, violation
-from accordant.verdict import FactProved, ObligationResult, Proved, Refuted, Unknown
+from accordant.verdict import FactProved, ObligationResult, Proved, Reachable, Refuted, Unknown
 
 WIDTH: Final = 100
 HEIGHT: Final = 27
