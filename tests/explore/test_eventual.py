@@ -203,7 +203,9 @@ eventually WHAT
     [
         # It goes on for ever with ever new terms, of which an instance has a few.
         ("done: forall s: Server: s.term > zero leads to s.done", None),
-        ("goes: forall s: Server: s.term = zero leads to s.term > zero", {(), ("Term",)}),
+        # Another server uses up the terms meanwhile.
+        ("goes: forall s: Server: s.term = zero leads to s.term > zero", "with 2 Server, 8 Term"),
+        ("first: true leads to exists s: Server: s.term > zero", {()}),
         ("never: forall s: Server: s.term < zero leads to s.done", "the premise never holds"),
         ("nowhere: forall s: Server: s.term > zero leads to s.term = zero", None),
     ],
@@ -243,9 +245,7 @@ def test_what_is_not_seen_whole_is_unknown() -> None:
 
 def test_what_holds_is_remembered(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     model, cache = (
-        model_of(
-            GROWING.replace("WHAT", "d: forall s: Server: s.term = zero leads to s.term > zero")
-        ),
+        model_of(GROWING.replace("WHAT", "d: true leads to exists s: Server: s.term > zero")),
         Cache(tmp_path),
     )
     first = decide(model, model.eventualities[0], 60.0, cache)

@@ -87,7 +87,7 @@ def test_what_is_not_found_out_is_unknown() -> None:
 
 
 def test_what_holds_is_remembered(tmp_path: Path) -> None:
-    model = lamps("seen", "true")
+    model = lamps("seen", "Keeper.lit or Keeper is down")
     (possibility,) = model.possibilities
     cache = Cache(tmp_path, "x")
     first = decide(model, possibility, 60.0, cache)
@@ -213,7 +213,7 @@ def test_what_an_earlier_handler_takes_is_no_step_of_a_later_one(value: str, sta
 
 @pytest.mark.parametrize("assumed", ["f > 3", "f >= total Lamp and f >= 5"])
 def test_parameters_may_be_greater_than_the_number_of_nodes(assumed: str) -> None:
-    text = LAMPS.replace("WHAT", "seen").replace("FORMULA", "true")
+    text = LAMPS.replace("WHAT", "seen").replace("FORMULA", "Keeper.lit or Keeper is down")
     model = model_of(text.replace("message Wake", f"message Wake\nparameter f: {assumed}"))
     assert decide(model, model.possibilities[0], 60.0).status == "holds"
 

@@ -90,7 +90,8 @@ def test_no_time_goes_to_instances_in_which_nothing_can_fail() -> None:
 
 def test_given_sizes_are_explored_and_said_to_be_too_small() -> None:
     found = accordant.explore(TERMS, size="Server=1,Command=1,Term=2,Index=2")
-    assert (found.status, found.data["too_small_for"]) == ("holds", {"one_history": {"Command": 2}})
+    assert found.status == "unknown"
+    assert found.data["too_small_for"] == {"one_history": {"Command": 2}}
     assert "one_history cannot fail in the fully explored instances" in found.text
     assert "needs at least 2 Command" in found.text
 

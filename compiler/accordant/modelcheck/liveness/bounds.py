@@ -22,6 +22,7 @@ from accordant.deadline import Deadline
 from accordant.model.term import Sort
 from accordant.modelcheck.liveness.fairness import FULL
 from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.links import stalls
 from accordant.modelcheck.liveness.livelock import raised_sorts, shiftable
 
 
@@ -76,13 +77,16 @@ def _meets_bound(
     events = (e for e in asked.events if every_step or e.awaited or e.history is not None)
     watched = sum(map(instance.rows_of, lacking.intersection(e.symbol("can") for e in events)))
     full = instance.rows_of(FULL.symbol("can")) if FULL in asked.events else 0
+    names = {symbol.name for symbol in stalls(asked.model)}
+    stalled = sum(instance.rows_of(e.symbol("can")) for e in asked.events if e.name in names)
     reached, blocked = list(early), set[int]()
     seen = set(reached)
     for state in reached:
         deadline.check()
         mark = space.marks[state]
         if mark.can & full:
-            blocked.add(state)
+            if not mark.can & stalled:  # a stalled link blocks the goal on purpose
+                blocked.add(state)
         elif mark.can & ~mark.here & watched:
             return True
         for target, kind in graph.steps(state):

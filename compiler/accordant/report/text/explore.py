@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.exhaustive import Ending, Exploration, Visited
+from accordant.modelcheck.needs import meets
 from accordant.modelcheck.scope import TICKS, Scope, faults, size_option
 from accordant.report.text.executions import trace_diagram, trace_text
 from accordant.report.text.links import exclusion_lines
@@ -79,7 +80,10 @@ def unchecked(model: Model, path: str, found: Exploration) -> str:
     if not asked and (model.possibilities or model.eventualities):
         return f"`explore` does not check `possible` or `eventually`; {run('verify')}"
     small = {name: needs for name, needs in found.too_small_for(model).items() if name in asked}
+    excluded = [v.scope for v in found.visited if found.ending == "done" and not v.states]
     for name, needs in small.items():
+        if any(meets(scope, needs) for scope in excluded):  # by the spec's assumptions
+            continue
         larger = whole[-1]
         for sort, size in needs.items():
             larger = larger.resized(sort, max(size, larger.size(sort)))

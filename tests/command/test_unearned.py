@@ -1,0 +1,291 @@
+"""A model-checked claim passes only if something that could have violated it was checked."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from pathlib import Path
+
+import accordant
+import pytest
+
+from tests.command.running import ROOT, run
+
+SPECS = ROOT / "tests/explore/liveness"
+
+
+def spec(name: str) -> str:
+    return (SPECS / f"{name}.accord").read_text("utf-8")
+
+
+def written(text: str) -> str:
+    Path("spec.accord").write_text(text, "utf-8")
+    return "spec.accord"
+
+
+def claim_of(text: str, *options: str) -> tuple[int, dict]:
+    """Return the exit code, and the verdict on the spec's one liveness property."""
+    told = run("verify", written(text), "--json", "--liveness-states=20000", *options)
+    (report,) = json.loads(told.out)
+    (claim,) = report["eventualities"] + report["possibilities"]
+    return told.code, claim
+
+
+PARAMETER = spec("parameter_least_only")
+LIVELOCK = spec("livelock_passes")
+ONE_STEP = """
+protocol OneStep
+role Node never crashes:
+    done: bool
+    timer tick
+    on start: arm tick
+    on timeout tick when true: done := true
+"""
+FINISHES = "eventually finishes: forall n: Node: true leads to n.done\n"
+FOUR = "a != b and a != c and a != d and b != c and b != d and c != d"
+ONLY_WITH_FOUR = ONE_STEP.replace("when true", "when total Node < 4") + (
+    f"eventually finishes: forall a, b, c, d: Node: {FOUR} leads to a.done\n"
+)
+GROWS = """
+protocol Grows
+counter Round
+role Node never crashes:
+    round: Round
+    fast: Round
+    done: bool
+    timer tick
+    on start: arm tick
+    on timeout tick:
+        if total Node < 2 or fast < round:
+            done := true
+        else:
+            fast := fast.next.next
+            round += 1
+            arm tick
+eventually finishes: forall n: Node: true leads to n.done
+"""
+TOKENS = """
+protocol Tokens
+network at most once, reliable
+counter Token
+request Want
+message Acquire
+message Grant(token: Token)
+role Client never crashes:
+    waiting: bool
+    on request Want when not waiting:
+        waiting := true
+        send Acquire to Server
+    on Grant(_): waiting := false
+role Server single never crashes:
+    token: Token
+    on Acquire:
+        token += 1
+        reply Grant(token)
+eventually served: forall c: Client: c.waiting leads to not c.waiting
+"""
+FLOOD = """
+protocol Flood
+network fifo, reliable
+message Echo
+role Node never crashes:
+    done: bool
+    timer tick
+    on start: arm tick
+    on timeout tick:
+        if total Node = 1: done := true
+        send Echo to Node - self
+    on Echo:
+        reply Echo
+        reply Echo
+eventually finishes: forall n: Node: true leads to n.done
+"""
+
+REFUTED = {
+    "the second value of a parameter": PARAMETER,
+    "the third value": PARAMETER.replace("n = 1:", "n < 3:"),
+    "a value at a literal": PARAMETER.replace("n = 1:", "n < 40:"),
+    "a large least value": PARAMETER.replace("n: n >= 1", "n: n >= 500").replace(
+        "n = 1:", "n = 500:"
+    ),
+    "two parameters": PARAMETER.replace("n: n >= 1", "n: n >= 1\nparameter m: m >= 1").replace(
+        "n = 1:", "n = 1 or m = 1:"
+    ),
+    "a fault that needs four nodes": ONE_STEP.replace("when true", "when f = 0").replace(
+        "role", "parameter f: 3 * f < total Node\nrole"
+    )
+    + FINISHES,
+    "at least five nodes": ONE_STEP.replace("when true", "when total Node < 5").replace(
+        "role", "parameter f: total Node >= 5\nrole"
+    )
+    + FINISHES,
+    "distinct constants": ONE_STEP.replace("when true", "when total Node < 3").replace(
+        "role",
+        "opaque Id\nconst id(n: Node): Id\n"
+        "assume distinct: forall a, b: Node: id(a) = id(b) implies a = b\nrole",
+    )
+    + FINISHES,
+    "an integer constant": ONE_STEP.replace("when true", "when limit = 5").replace(
+        "role", "const limit: int\nassume enough: limit >= 5\nrole"
+    )
+    + FINISHES,
+    "a livelock on fifo links": LIVELOCK,
+    "a livelock with pending messages in the goal": spec("dial_broken"),
+}
+
+
+@pytest.mark.parametrize("name", REFUTED)
+def test_a_wrong_liveness_property_is_refuted_with_a_cold_and_a_warm_cache(name):
+    for _ in range(2):
+        code, claim = claim_of(REFUTED[name], "--cache=cache")
+        assert (code, claim["status"]) == (1, "refuted"), claim["reason"]
+
+
+UNKNOWN = {
+    "an empty quantifier": (ONLY_WITH_FOUR, "the premise never holds with 3 Node"),
+    "a goal that is trivial with few nodes": (
+        ONE_STEP + "eventually e: forall n: Node: true leads to total Node < 4 or n.done\n",
+        "the goal already holds wherever the premise does",
+    ),
+    "a possible that is trivial with few nodes": (
+        ONE_STEP + f"possible p: forall a, b, c, d: Node: {FOUR} implies a.done\n",
+        "the formula holds in every state",
+    ),
+    "one node finishes, two count for ever": (GROWS, "needs another Round"),
+    "one node finishes, two fill their links": (FLOOD, "needs another place on a full link"),
+}
+
+
+@pytest.mark.parametrize("name", UNKNOWN)
+def test_what_could_not_fail_is_unknown_with_a_next_command(name):
+    text, reason = UNKNOWN[name]
+    for _ in range(2):
+        code, claim = claim_of(text, "--cache=cache")
+        assert (code, claim["status"]) == (3, "unknown")
+        assert reason in claim["reason"]
+    command = shlex.split(claim["next"])[1:]
+    assert run(*command, "--liveness-states=2000").code != 2
+
+
+def test_the_next_command_finds_the_bug():
+    _, claim = claim_of(ONLY_WITH_FOUR)
+    assert f"next: {claim['next']}\n" in run("verify", "spec.accord").out
+    assert run(*shlex.split(claim["next"])[1:]).code == 1
+
+
+HOLDS = {
+    "a parameter that does not matter": PARAMETER.replace("n = 1:", "n >= 1:"),
+    "a counter that runs out only late": TOKENS,
+    "the fixed dialing": spec("dial_fixed"),
+}
+
+
+@pytest.mark.default_cases("a *")
+@pytest.mark.parametrize("name", HOLDS)
+def test_a_right_liveness_property_holds(name):
+    code, claim = claim_of(HOLDS[name])
+    assert (code, claim["status"]) == (0, "holds"), claim["reason"]
+
+
+def test_sizes_are_part_of_every_cache_key():
+    text = PARAMETER + "safety sane: Node.done implies n = 1\n"  # so that the report is stored
+    for size, code in [("n=1", 0), ("n=7", 1), ("", 1), ("n=1", 0)] * 2:
+        assert claim_of(text, f"--size={size}", "--cache=cache")[0] == code
+    assert accordant.verify("spec.accord", size={"n": 1}, cache="cache").ok
+    assert "n = 7" in accordant.verify("spec.accord", size="n=7", cache="cache").text
+
+
+@pytest.mark.parametrize("command", ["verify", "build"])
+@pytest.mark.parametrize(
+    ("size", "message"),
+    [
+        ("m=1", "has no `m`"),
+        ("n=0", "allow no small instance"),
+        ("Node=2", "single"),
+        ("n", "form"),
+    ],
+)
+def test_a_wrong_size_is_invalid_input(command, size, message):
+    told = run(command, written(PARAMETER), f"--size={size}")
+    assert told.code == 2 and message in told.err
+
+
+def test_each_spec_takes_the_sizes_that_it_has():
+    Path("other.accord").write_text(
+        ONE_STEP.replace("Node", "Peer") + FINISHES.replace("Node", "Peer")
+    )
+    told = run("verify", written(PARAMETER), "other.accord", "--size=n=1,Peer=4")
+    assert told.code == 0 and "with 4 Peer" in told.out
+
+
+def test_build_writes_a_proved_module_and_names_what_is_open():
+    path = written(ONLY_WITH_FOUR + "safety few: forall n: Node: n.done implies total Node < 4\n")
+    told = run("build", path)
+    assert told.code == 3 and "finishes is undecided" in told.out
+    text = Path("generated/spec.py").read_text("utf-8")
+    assert "Proved: yes.\nOpen: `finishes` is neither confirmed nor refuted." in text
+    assert run("validate", "generated/spec.py").code == 0
+    assert run("build", path, "--check").code == 3
+    result = accordant.build(path)
+    assert (result.status, result.open, result.ok) == ("written", ("finishes",), False)
+    assert run("build", path, "--size=Node=4", "--output=refuted").code == 2
+    assert not Path("refuted/spec.py").exists()
+
+
+LOSS = spec("possible_ignores_loss")
+RESENT = LOSS.replace(
+    "    on start: send Go to Receiver",
+    "    timer again\n    on start: arm again\n    on timeout again: send Go to Receiver",
+)
+
+
+@pytest.mark.parametrize(
+    ("text", "warned"),
+    [
+        (LOSS, True),
+        (LOSS.replace("message Go", "network at most once\nmessage Go"), True),
+        (LOSS.replace("send Go", "broadcast Go"), True),
+        (LOSS.replace("finishes: ", "finishes: sent Go implies "), True),
+        (LOSS.replace("message Go", "network reliable\nmessage Go"), False),
+        (RESENT, False),
+    ],
+    ids=["default", "at most once", "broadcast", "history", "reliable", "resent"],
+)
+def test_possible_warns_where_lost_messages_block_it(text, warned):
+    for _ in range(2):
+        code, claim = claim_of(text, "--cache=cache")
+        assert (code, claim["warning"] is not None) == (0, warned)
+        assert "every message that was sent can still arrive" in claim["assumes"][0]
+    assert ("warning" in run("verify", "spec.accord").out.splitlines()[-1]) == warned
+
+
+@pytest.mark.parametrize(("name", "warned"), [("prevote_broken", True), ("prevote_fixed", False)])
+def test_an_election_that_one_lost_message_blocks(name, warned):
+    _, claim = claim_of(spec(name), "--only=gets_a_leader", "--size=Node=2")
+    assert (claim["status"], claim["warning"] is not None) == ("holds", warned)
+
+
+def test_an_undecided_possible_names_the_suspect_steps():
+    code, claim = claim_of(spec("possible_unknown"))
+    assert code == 3
+    assert "Voter.on_request_break" in claim["reason"] and "another Term" in claim["reason"]
+
+
+def test_a_message_that_arrives_a_round_late_is_not_called_lost():
+    code, claim = claim_of(spec("false_lost_note"))
+    assert (code, claim["excluded_by"]) == (1, [])
+
+
+def test_explore_varies_parameters():
+    path = written(PARAMETER.replace("n = 1:", "n > 1:") + "safety idle: not Node.done\n")
+    assert run("explore", path).code == 1
+    assert run("explore", path, "--size=n=1").code == 0
+
+
+def test_explore_does_not_pass_what_it_could_not_violate():
+    path = written(ONE_STEP + "safety one: forall a, b: Node: a.done and b.done implies a = b\n")
+    told = run("explore", path, "--size=Node=1")
+    assert told.code == 3 and "run `accordant explore spec.accord --size Node=2`" in told.out
+    assert json.loads(run("explore", path, "--size=Node=1", "--json").out)["status"] == "unknown"
+    told = run("explore", written(ONE_STEP + FINISHES), "--size=Node=2")
+    assert told.code == 3 and "accordant verify" in told.out
