@@ -231,12 +231,13 @@ class Explored(Struct, frozen=True):
     """An instance all of whose reachable states were visited: its sizes in words, and how many.
 
     `lacks`: the types of which some executions would need a further value to go on, so that it is
-    open what comes of them.
+    open what comes of them. `decides`: it decides the property, even with such executions.
     """
 
     sizes: str
     states: int
     lacks: tuple[str, ...] = ()
+    decides: bool = False
 
 
 class Skipped(Struct, frozen=True):

@@ -207,7 +207,8 @@ def test_sizes_are_part_of_every_cache_key():
 )
 def test_a_wrong_size_is_invalid_input(command, size, message):
     told = run(command, written(PARAMETER), f"--size={size}")
-    assert told.code == 2 and message in told.err
+    assert told.code == 2
+    assert message in told.err
 
 
 def test_each_spec_takes_the_sizes_that_it_has():
@@ -215,13 +216,15 @@ def test_each_spec_takes_the_sizes_that_it_has():
         ONE_STEP.replace("Node", "Peer") + FINISHES.replace("Node", "Peer")
     )
     told = run("verify", written(PARAMETER), "other.accord", "--size=n=1,Peer=4")
-    assert told.code == 0 and "with 4 Peer" in told.out
+    assert told.code == 0
+    assert "with 4 Peer" in told.out
 
 
 def test_build_writes_a_proved_module_and_names_what_is_open():
     path = written(ONLY_WITH_FOUR + "safety few: forall n: Node: n.done implies total Node < 4\n")
     told = run("build", path)
-    assert told.code == 3 and "finishes is undecided" in told.out
+    assert told.code == 3
+    assert "finishes is undecided" in told.out
     text = Path("generated/spec.py").read_text("utf-8")
     assert "Proved: yes.\nOpen: `finishes` is neither confirmed nor refuted." in text
     assert run("validate", "generated/spec.py").code == 0
@@ -268,7 +271,8 @@ def test_an_election_that_one_lost_message_blocks(name, warned):
 def test_an_undecided_possible_names_the_suspect_steps():
     code, claim = claim_of(spec("possible_unknown"))
     assert code == 3
-    assert "Voter.on_request_break" in claim["reason"] and "another Term" in claim["reason"]
+    assert "Voter.on_request_break" in claim["reason"]
+    assert "another Term" in claim["reason"]
 
 
 def test_a_message_that_arrives_a_round_late_is_not_called_lost():
@@ -285,7 +289,9 @@ def test_explore_varies_parameters():
 def test_explore_does_not_pass_what_it_could_not_violate():
     path = written(ONE_STEP + "safety one: forall a, b: Node: a.done and b.done implies a = b\n")
     told = run("explore", path, "--size=Node=1")
-    assert told.code == 3 and "run `accordant explore spec.accord --size Node=2`" in told.out
+    assert told.code == 3
+    assert "run `accordant explore spec.accord --size Node=2`" in told.out
     assert json.loads(run("explore", path, "--size=Node=1", "--json").out)["status"] == "unknown"
     told = run("explore", written(ONE_STEP + FINISHES), "--size=Node=2")
-    assert told.code == 3 and "accordant verify" in told.out
+    assert told.code == 3
+    assert "accordant verify" in told.out

@@ -205,7 +205,7 @@ possible p: forall r: R: r.x = VALUE
 """
 
 
-@pytest.mark.parametrize(("value", "status"), [("true", "refuted"), ("false", "holds")])
+@pytest.mark.parametrize(("value", "status"), [("true", "refuted"), ("false", "unknown")])
 def test_what_an_earlier_handler_takes_is_no_step_of_a_later_one(value: str, status: str) -> None:
     model = model_of(RIVALS.replace("VALUE", value))
     assert decide(model, model.possibilities[0], 60.0).status == status

@@ -97,6 +97,7 @@ class Survey:
     tested: set[Scope] = field(default_factory=set)
     open: set[Scope] = field(default_factory=set)
     _large: bool = False
+    none = "no instance meets the assumptions"
 
     def check(
         self, instance: Instance, scope: Scope, needed: bool
@@ -181,11 +182,13 @@ class Survey:
                 return cut
             if not self.explored:
                 first = next((one.reason for one in self.skipped.values()), None)
-                return Unknown(first or "no instance meets the assumptions")
+                return Unknown(first or self.none)
             stage = "in the search for a livelock"
-            return self.conclude() or Possible(
-                tuple(self.explored.values()), tuple(self.skipped.values())
-            )
+            if (overriding := self.conclude()) is not None:
+                return overriding
+            deciding = self.deciding
+            instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
+            return Possible(tuple(instances), tuple(self.skipped.values()))
         except OutOfTime:
             return Unknown(f"out of time {stage}; raise --search and --timeout", MORE_TIME)
         except MemoryError:

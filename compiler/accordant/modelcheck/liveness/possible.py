@@ -24,7 +24,7 @@ A property that holds is checked again with lost messages (see `loss`). That can
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from functools import cached_property
 
 from msgspec.structs import replace
@@ -78,8 +78,8 @@ _ROUNDS = (1, 2, 4, 8)
 _DOUBTS = 8
 """Stuck states of which that was not found out, after which it is asked of no more."""
 
-_WITH_LOSS = 10
-"""With lost messages, the limit on states is divided by this."""
+_WITH_LOSS = 20
+"""Only instances within the limit on states divided by this are checked with lost messages."""
 
 
 def decide(
@@ -103,11 +103,11 @@ def decide(
         return PossibilityResult(possibility, TIMED)
     plain, deadline = compacted(plain), Deadline(seconds)
     verdict = _Reachability(plain, possibility, deadline, states, sizes).cached(cache, possibility)
-    lossy = with_loss(plain, possibility.formula) if isinstance(verdict, Possible) else None
-    if lossy is None:
+    if not isinstance(verdict, Possible) or not (lossy := with_loss(plain, possibility.formula)):
         return PossibilityResult(possibility, with_ticks(model, verdict))
-    survey = _WithLoss(lossy, possibility, deadline, max(1, states // _WITH_LOSS), sizes)
-    survey.shown = plain
+    survey = _WithLoss(lossy, possibility, deadline, max(1, states // 2), sizes)
+    large = (one for one in verdict.instances if one.states > states // _WITH_LOSS)
+    survey.shown, survey.omitted = plain, {one.sizes for one in (*large, *verdict.skipped)}
     return PossibilityResult(
         possibility, verdict, with_ticks(model, survey.cached(cache, possibility))
     )
@@ -336,9 +336,12 @@ class _Reachability(Survey):
 
 
 class _WithLoss(_Reachability):
+    omitted: Collection[str] = ()  # instances, as they are described
+    none = "the instances are too large; raise --liveness-states"
+
     def plan(self) -> Iterator[tuple[bool, Scope]]:
         """No instance is required: the search for a warning goes on past one that is undecided."""
-        return ((False, scope) for _, scope in super().plan())
+        return ((False, s) for _, s in super().plan() if s.describe(self.shown) not in self.omitted)
 
     def conclude(self) -> None:
         """The report says how many instances were checked."""

@@ -23,7 +23,10 @@ def seen(instance: Explored) -> str:
     words = f"{plural(instance.states, 'reachable state')} with {instance.sizes}"
     if not instance.lacks:
         return words
-    return f"{words}; undecided for executions that need another {' or '.join(instance.lacks)}"
+    beyond = f"executions that need another {' or '.join(instance.lacks)}"
+    if instance.decides:
+        return f"{words}; decided, apart from {beyond}"
+    return f"{words}; undecided for {beyond}"
 
 
 def skipped(instance: Skipped) -> str:
@@ -36,7 +39,7 @@ def gaps(verdicts: Iterable[object]) -> str:
     holding = [verdict for verdict in verdicts if isinstance(verdict, Possible)]
     counts = {
         "skipped": sum(len(verdict.skipped) for verdict in holding),
-        "left open": sum(bool(i.lacks) for verdict in holding for i in verdict.instances),
+        "left open": sum(bool(i.lacks and not i.decides) for v in holding for i in v.instances),
     }
     parts = [f"{plural(count, 'instance')} {what}" for what, count in counts.items() if count]
     return f"; {', '.join(parts)}" if parts else ""
