@@ -264,7 +264,7 @@ class _Survey:
                 answered += [scope] * self._answered
                 lists = " or longer list" if derived.sorts_of(ListSort) else ""
                 lacks = (f"integer{lists}",) if outcome.limited else ()
-                explored.append(Explored(self.stage, outcome.states, lacks))
+                explored.append(Explored(self.stage, outcome.states, lacks, self._answered))
         more = ("--liveness-states", str(10 * self._states)) if large else ()
         if answered:
             if (single := _unvaried(self._model, [s for s, _ in planned], answered)) is None:

@@ -211,7 +211,8 @@ def _in_instances(data: Data) -> Iterator[tuple[str, Data]]:
 def _seen(instance: Data) -> str:
     words = f"{plural(instance['states'], 'state')} with {instance['sizes']}"
     lacks = " or ".join(instance["lacks"])
-    return f"{words}; undecided for executions that need another {lacks}" if lacks else words
+    how = "decided, apart from" if instance["decides"] else "undecided for"
+    return f"{words}; {how} executions that need another {lacks}" if lacks else words
 
 
 def _given(*texts: str | None) -> tuple[str, ...]:

@@ -210,7 +210,8 @@ def _in_instances(
                 {"sizes": i.sizes, "states": i.states, "reason": i.reason} for i in skipped
             ]
             data["instances"] = [
-                {"sizes": i.sizes, "states": i.states, "lacks": list(i.lacks)} for i in instances
+                {"sizes": i.sizes, "states": i.states, "lacks": list(i.lacks), "decides": i.decides}
+                for i in instances
             ]
         case Reachable(trace=trace, bound=bound, endless=endless):
             data["execution"] = trace_data(report.model, trace, again=endless is not None)
