@@ -47,7 +47,7 @@ import accordant.explore.scope, accordant.infer.find, compiler.explore.scope, ru
 from accordant.explore import LIVENESS_STATES, search
 assert compiler.explore.scope.Scope is accordant.explore.scope.Scope
 assert runtime.faults.__name__ == "accordant_runtime.simulation.faults"
-print(accordant.explore("once.accord", size="Store=1,Value=1").status)
+print(accordant.explore("once.accord", size="Store=1,Value=2").status)
 print(accordant.infer("once.accord").status)
 """
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)

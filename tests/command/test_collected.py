@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.command.running import FORGETFUL, ONCE
+from tests.command.running import FORGETFUL, ONCE, ROOT
 
 pytest_plugins = ["pytester"]
 
@@ -44,6 +44,15 @@ def test_no_verdict_is_no_pass(specs: pytest.Pytester) -> None:
     specs.makeini("[pytest]\naccordant_options = --only what_is_told_is_kept\n")
     code, out = run(specs, "--accordant", "once.accord")
     assert (code, "one_value: no verdict was reported" in out) == (1, True), out
+
+
+def test_a_size_applies_to_the_specs_that_have_it(specs: pytest.Pytester) -> None:
+    text = (ROOT / "tests/explore/liveness/parameter_least_only.accord").read_text("utf-8")
+    specs.makefile(".accord", sized=text)
+    assert run(specs, "--accordant", "sized.accord")[0] == 1
+    specs.makeini("[pytest]\naccordant_options = --size n=1\n")
+    code, out = run(specs, "--accordant", "sized.accord", "once.accord")
+    assert code == 0, out
 
 
 def test_who_does_not_ask_loads_nothing(work: Path) -> None:

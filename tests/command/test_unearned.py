@@ -100,6 +100,23 @@ role Node never crashes:
         reply Echo
 eventually finishes: forall n: Node: true leads to n.done
 """
+INTERRUPTED = """
+protocol Interrupted
+network fifo, reliable
+counter Try
+request Restart
+message Offer(t: Try)
+message Accept(t: Try)
+role Peer never crashes:
+    try: Try
+    done: bool
+    on request Restart:
+        try += 1
+        send Offer(try) to Peer - self
+    on Offer(t): reply Accept(t)
+    on Accept(t) when t = try: done := true
+eventually agrees: forall a, b: Peer: a != b and a.try > zero leads to a.done
+"""
 
 REFUTED = {
     "the second value of a parameter": PARAMETER,
@@ -130,6 +147,7 @@ REFUTED = {
     )
     + FINISHES,
     "a livelock on fifo links": LIVELOCK,
+    "a livelock that requests drive": INTERRUPTED,
     "a livelock with pending messages in the goal": spec("dial_broken"),
 }
 
@@ -152,10 +170,12 @@ UNKNOWN = {
         "the formula holds in every state",
     ),
     "one node finishes, two count for ever": (GROWS, "needs another Round"),
+    "only three nodes count for ever": (GROWS.replace("Node < 2", "Node < 3"), "with 3 Node"),
     "one node finishes, two fill their links": (FLOOD, "needs another place on a full link"),
 }
 
 
+@pytest.mark.default_cases("a*", "*two count*")
 @pytest.mark.parametrize("name", UNKNOWN)
 def test_what_could_not_fail_is_unknown_with_a_next_command(name):
     text, reason = UNKNOWN[name]
@@ -278,6 +298,14 @@ def test_an_undecided_possible_names_the_suspect_steps():
 def test_a_message_that_arrives_a_round_late_is_not_called_lost():
     code, claim = claim_of(spec("false_lost_note"))
     assert (code, claim["excluded_by"]) == (1, [])
+
+
+@pytest.mark.ci
+def test_linearizability_with_a_single_node_is_no_pass():
+    path = ROOT / "tests/linearizability/specs/abd_without_write_back.accord"
+    result = accordant.verify(path, liveness_states=2000, infer=False)
+    assert result.status == "unknown"
+    assert "only one number of nodes" in result.text
 
 
 def test_explore_varies_parameters():

@@ -176,8 +176,8 @@ class _LeadsTo(Survey):
 
     def _nodes(self, scope: Scope) -> object:
         """Return what instances share that differ only in their bounds on executions."""
-        sorts = (*self.model.sorts_of(RoleSort), *self.model.sorts_of(OpaqueSort))
-        return tuple(scope.size(d.sort.name) for d in sorts), scope.parameters
+        sorts = (d.sort for d in self.model.sorts if isinstance(d, RoleSort | OpaqueSort))
+        return tuple(scope.size(sort.name) for sort in sorts), scope.parameters
 
     def _with_more_values(self, scope: Scope) -> Reachable | Unknown | None:
         """Try to decide an open instance with more ordered values; None if it may pass."""

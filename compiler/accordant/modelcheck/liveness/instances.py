@@ -136,8 +136,12 @@ class Survey:
                 larger = larger.resized(sort.name, larger.size(sort.name) + 1)
         return Unknown(reason, size_option(self.model, Scope(larger.sizes)) * (larger != largest))
 
-    def _more_states(self) -> tuple[str, str]:
-        return "--liveness-states", str(10 * self.states)
+    def _more_states(self) -> tuple[str, ...]:
+        return *self._given(), "--liveness-states", str(10 * self.states)
+
+    def _given(self) -> tuple[str, ...]:
+        option = size_option(self.model, Scope(tuple(self.sizes.items())))
+        return option if option[1] else ()
 
     def cached(self, cache: Cache | None, *question: object) -> Verdict:
         """Return the `verdict`, or an earlier "holds" for the same question, model and limits."""
@@ -190,7 +194,9 @@ class Survey:
             instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
             return Possible(tuple(instances), tuple(self.skipped.values()))
         except OutOfTime:
-            return Unknown(f"out of time {stage}; raise --search and --timeout", MORE_TIME)
+            return Unknown(
+                f"out of time {stage}; raise --search and --timeout", (*self._given(), *MORE_TIME)
+            )
         except MemoryError:
             return Unknown(f"out of memory {stage}; lower --liveness-states")
 
@@ -209,19 +215,18 @@ class Survey:
         self, scope: Scope, needed: bool, wider: bool
     ) -> tuple[Scope, Explored | Skipped | Reachable | Unknown]:
         """Check an instance, and a larger one in its place if its bounds are in the way."""
-        model = self.model
+        model, found = self.model, self.scope(scope, needed)
 
-        def retry(larger: Scope, needed: bool = False) -> None:
+        def retry(larger: Scope, replaces: bool = False) -> None:
             nonlocal scope, found
             sizes = tuple((name, self.sizes.get(name, size)) for name, size in larger.sizes)
             if (larger := Scope(sizes, larger.parameters)) != scope:
-                again = self.explored.get(larger) or self.scope(larger, needed)
-                if needed or not isinstance(again, Skipped):
+                again = self.explored.get(larger) or self.scope(larger, needed and replaces)
+                if replaces or not isinstance(again, Skipped):
                     scope, found = larger, again
 
-        found = self.scope(scope, needed)
         if isinstance(found, Explored) and not found.states:
-            retry(_with_distinct_constants(model, scope), needed)
+            retry(_with_distinct_constants(model, scope), replaces=True)
         for larger in _with_wider_ranges(model, scope) if wider else ():
             if _is_cut(found):
                 retry(larger)
@@ -272,12 +277,13 @@ def _is_cut(found: Explored | Skipped | Reachable | Unknown) -> bool:
 
 
 def _with_distinct_constants(model: Model, scope: Scope) -> Scope:
-    """Return the scope with a value for each node, of the types that constants have."""
-    nodes = sum(scope.size(d.sort.name) for d in model.sorts_of(RoleSort))
-    results = {symbol.result for symbol in constants(model)} - {model.positions}
+    """Return the scope with a value for each node, of the types of the nodes' constants."""
+    nodes = {d.sort: scope.size(d.sort.name) for d in model.sorts_of(RoleSort)}
     for d in model.sorts:
-        if isinstance(d, OpaqueSort | OrderedSort) and d.sort in results:
-            scope = scope.resized(d.sort.name, max(nodes, scope.size(d.sort.name)))
+        if isinstance(d, OpaqueSort | OrderedSort):
+            roles = {sort for c in constants(model) if c.result == d.sort for sort in c.arguments}
+            count = sum(nodes.get(role, 0) for role in roles)
+            scope = scope.resized(d.sort.name, max(count, scope.size(d.sort.name)))
     return scope
 
 

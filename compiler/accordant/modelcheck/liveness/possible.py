@@ -106,8 +106,8 @@ def decide(
     if not isinstance(verdict, Possible) or not (lossy := with_loss(plain, possibility.formula)):
         return PossibilityResult(possibility, with_ticks(model, verdict))
     survey = _WithLoss(lossy, possibility, deadline, max(1, states // 2), sizes)
-    large = (one for one in verdict.instances if one.states > states // _WITH_LOSS)
-    survey.shown, survey.omitted = plain, {one.sizes for one in (*large, *verdict.skipped)}
+    large = {one.sizes for one in verdict.instances if one.states > states // _WITH_LOSS}
+    survey.shown, survey.omitted = plain, large | {one.sizes for one in verdict.skipped}
     return PossibilityResult(
         possibility, verdict, with_ticks(model, survey.cached(cache, possibility))
     )
