@@ -183,7 +183,9 @@ def _claims(data: Data, executions: _Executions) -> Iterator[Claim]:
             remarks=(
                 *map(_seen, one["instances"]),
                 *(f"skipped {i['sizes']}: {i['reason']}" for i in one["skipped"]),
-                *_given(one["reason"]),
+                *one["assumes"],
+                *_given(one["warning"] and f"warning: {one['warning']['text']}"),
+                *_given(one["reason"], one["next"] and f"next: {one['next']}"),
             ),
             lines=lines_of(one["place"]),
             execution=executions.index(one["name"]),
@@ -209,7 +211,8 @@ def _in_instances(data: Data) -> Iterator[tuple[str, Data]]:
 def _seen(instance: Data) -> str:
     words = f"{plural(instance['states'], 'state')} with {instance['sizes']}"
     lacks = " or ".join(instance["lacks"])
-    return f"{words}; undecided for executions that need another {lacks}" if lacks else words
+    how = "decided, apart from" if instance["decides"] else "undecided for"
+    return f"{words}; {how} executions that need another {lacks}" if lacks else words
 
 
 def _given(*texts: str | None) -> tuple[str, ...]:
