@@ -16,11 +16,15 @@ from accordant.syntax import parse, tree
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """An upgrade to `new`; `old` is oldest first. Without a `mode`, all modes are checked."""
+    """An upgrade to `new`; `old` is oldest first. Without a `mode`, all modes are checked.
+
+    If it `has_modules`, a version was named by its module and not by its spec.
+    """
 
     old: tuple[Compiled, ...]
     new: Compiled
     mode: Mode | None
+    has_modules: bool = False
 
     @property
     def earlier(self) -> tuple[Mode | None, ...]:
@@ -54,7 +58,8 @@ def plan_of(new: Compiled, settings: Settings) -> Plan | None:
                 f"{one.source.path} is protocol {one.protocol.name}, so it is not a version of "
                 f"{new.protocol.name}"
             )
-    return Plan(old, new, settings.mode or _declared(new, old[-1]))
+    modules = any(path.suffix == ".py" for path in paths)
+    return Plan(old, new, settings.mode or _declared(new, old[-1]), modules)
 
 
 def _declared(new: Compiled, old: Compiled) -> Mode | None:

@@ -1,8 +1,9 @@
 """The proof of one mode of an upgrade, or a counterexample to it.
 
-The cheap ways come first: for a full stop, the two versions' own proofs; then the new version's
-invariants; a short search for a violation; the invariants of all versions; and inference, beside a
-longer search. Every proof ends with Houdini on the composed model, so no lemma is trusted.
+The cheap ways come first: the new version's invariants, or for a full stop those of both; a short
+search for a violation; all candidate lemmas; and inference, beside a longer search. Every proof is
+Houdini on all actions of the composed model, so no lemma and no other proof is trusted.
+Linearizability is proved by its linearization points in the same way, or else model checked.
 """
 
 from __future__ import annotations
@@ -19,9 +20,10 @@ from accordant.api import inferred
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration, text_of
-from accordant.model.system import Model, Requested
+from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
 from accordant.modelcheck.background import Beside
+from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.search import Search
 from accordant.prove.facts import contradictory, prove_facts
 from accordant.prove.houdini import Filtered, Houdini
@@ -32,8 +34,9 @@ from accordant.report.text.infer import notes
 from accordant.report.text.plurals import plural
 from accordant.upgrade import Composed, Lemma
 from accordant.upgrade.losses import exact, forgetting, lossy, needed, observed
+from accordant.upgrade.phases import phases
 from accordant.upgrade.quorums import inclusions, of_all_nodes
-from accordant.verdict import FactProved, Obligation, Reachable
+from accordant.verdict import FactProved, Obligation, Reachable, Unknown
 
 _Lost: TypeAlias = frozenset[Symbol]
 """The histories of messages that a full stop empties."""
@@ -41,12 +44,22 @@ _Lost: TypeAlias = frozenset[Symbol]
 _GLANCE = 3.0
 """Seconds of search for a violation before the slower ways of proving."""
 
+_OBJECT_SHARE = 4.0
+"""Model checking of linearizability may take so many times the time of a search."""
+
+_BRIDGE = (
+    "Keep the name and type, or convert the old value in `on upgrade:` with `old(…)`.",
+    "If the claim is about something else in the new version, give it another name.",
+)
+_MARK = "Linearization points, with invariants for them in both versions, can prove it instead."
+
 
 @dataclass(frozen=True, slots=True)
 class Attempt:
     """What came of one mode. `how` says what proves it, or what is in the way.
 
-    The `execution` is one of `composed`. `notes` are lines on a failed proof.
+    The `execution` is one of `composed`. `notes` are lines on a failed proof, and `bounds` on
+    claims that hold in some instances only.
     """
 
     composed: Composed
@@ -54,15 +67,16 @@ class Attempt:
     how: str
     execution: Reachable | None = None
     notes: tuple[str, ...] = ()
+    bounds: tuple[str, ...] = ()
 
 
 def attempt(
-    composed: Composed, reusable: bool, options: VerifyOptions, seconds: float, progress: Progress
+    composed: Composed, options: VerifyOptions, seconds: float, progress: Progress
 ) -> Attempt:
-    """Decide one mode. `reusable`: each version is proved. `seconds` are for inference."""
+    """Decide one mode. `seconds` are for inference."""
     proof = _Proof(composed, options, progress)
     try:
-        return limited(None, lambda: proof.decide(reusable, seconds))
+        return limited(None, lambda: proof.decide(seconds))
     except OutOfTime:
         return proof.unknown("the time limit was reached; raise it with --timeout")
 
@@ -87,19 +101,66 @@ class _Proof:
         """Return the verdict without a proof or a counterexample."""
         return Attempt(self._composed, False, reason, None, tuple(self._notes))
 
-    def decide(self, reusable: bool, seconds: float) -> Attempt:
-        """Try everything in turn."""
-        composed, options = self._composed, self._options
+    def decide(self, seconds: float) -> Attempt:
+        """Decide all claims. A counterexample to one settles it."""
         self._find_facts()
         if self._vacuous:
             return self.unknown(self._vacuous)
+        composed = self._composed
+        claims = composed.model.linearizabilities if self._options.objects else ()
+        if any(claim.marks for claim in claims) and self._marks_hold():
+            found = self._proved("by the invariants and the linearization points")
+            claims = tuple(claim for claim in claims if claim.marks is None)
+        else:
+            found = self._safety(seconds)
+        for claim in claims:
+            if found.execution is None:
+                found = self._model_checked(claim, found)
+        if found.proved and composed.gaps:
+            return Attempt(composed, False, composed.gaps[0], None, (*composed.gaps, *_BRIDGE))
+        return found
+
+    def _marks_hold(self) -> bool:
+        """Whether the versions' invariants prove the linearization points too."""
+        lemmas = self._composed.lemmas
+        return any(
+            not self._filter(lemmas, lost, marks=True).failed for lost in self._losses(lemmas)
+        )
+
+    def _model_checked(self, claim: Linearizability, rest: Attempt) -> Attempt:
+        """Add a claim of linearizability to the verdict on the `rest`."""
+        options, model = self._options, exact(self._composed.model, self._stops)
+        self._progress(0, 1, f"checking linearizability of {claim.name}")
+        seconds = min(_OBJECT_SHARE * options.search_seconds, time_left())
+        found = linearizability.decide(
+            model, claim, seconds, options.liveness_states, options.cache
+        )
+        if isinstance(found, Reachable):
+            return self._refuted(found)
+        if not rest.proved:
+            return rest
+        if isinstance(found, Unknown):
+            how = f"`{claim.name}` is undecided across the upgrade: {found.reason}"
+            return Attempt(self._composed, False, how, None, (how, _MARK))
+        sizes = "; ".join(one.sizes for one in found.instances)
+        bound = (
+            f"`{claim.name}` is not proved for every size; it holds across the upgrade with {sizes}"
+        )
+        if found.skipped:
+            bound += f"; {plural(len(found.skipped), 'larger instance')} not checked completely"
+        how = f"{rest.how}; {claim.name} is only model checked"
+        return replace(rest, how=how, bounds=(*rest.bounds, bound))
+
+    def _safety(self, seconds: float) -> Attempt:
+        """Try everything in turn on the safety properties and assertions."""
+        composed, options = self._composed, self._options
         plain = [lemma for lemma in composed.lemmas if not lemma.restricted]
         own = [lemma for lemma in plain if lemma.origin != "old"]
         losses = self._losses(own)
         if composed.steps[-1].mode != "stop":
             if not self._filter(own, losses[0]).failed:
                 return self._proved("by the new version's invariants")
-        elif reusable and composed.reuses_proofs and self._follows(plain, losses):
+        elif any(not self._filter(plain, lost).failed for lost in losses):
             return self._proved("the old invariants and the migration imply the new ones")
         remembered = inferred.stored(composed.model, options.cache) if seconds >= 1 else ()
         for known, lost in product(remembered, losses):
@@ -155,10 +216,15 @@ class _Proof:
         return list(dict.fromkeys((every - needed(p.formula for p in model.properties), every)))
 
     def _extended(
-        self, lemmas: Sequence[Lemma], lost: _Lost, more: Sequence[Declaration] = ()
+        self,
+        lemmas: Sequence[Lemma],
+        lost: _Lost,
+        more: Sequence[Declaration] = (),
+        marks: bool = False,
     ) -> Composed:
         one = self._composed.extended((*self._facts, *lemmas), self._added + text_of(more))
-        return replace(one, model=forgetting(one.model, self._stops, lost - observed(one.model)))
+        model = one.model.with_marks if marks else one.model
+        return replace(one, model=forgetting(model, self._stops, lost - observed(model)))
 
     def _filter(
         self,
@@ -167,52 +233,20 @@ class _Proof:
         more: Sequence[Declaration] = (),
         *,
         finish: bool = False,
+        marks: bool = False,
     ) -> Filtered:
-        model = self._extended(lemmas, lost, more).model
+        model = self._extended(lemmas, lost, more, marks).model
+        required = self._required | {c.name for c in model.linearizabilities if marks and c.marks}
         first = {p.formula: p.name for p in reversed(model.properties)}
-        candidates = {*first.values(), *self._written} - self._required
-        return self._run(_only(model, self._required | candidates), candidates, finish=finish)
-
-    def _run(
-        self,
-        model: Model,
-        candidates: Set[str],
-        assumed: Set[str] = frozenset(),
-        *,
-        finish: bool = False,
-    ) -> Filtered:
+        candidates = {*first.values(), *self._written} - required
+        model = _only(model, required | candidates)
         model = structs.replace(model, axioms=(*model.axioms, *of_all_nodes(self._composed, model)))
-        houdini = Houdini(model, candidates, self._options, self._progress)
-        filtered = houdini.run(assumed=assumed, finish=finish)
+        first_phase, *others = phases(self._composed, model)
+        houdini = Houdini(first_phase, candidates, self._options, self._progress)
+        filtered = houdini.run(others, finish=finish)
         if not filtered.failed and houdini.excludes(self._stops):
             self._vacuous = "the assumptions of `on upgrade` never hold, so the proof is vacuous"
         return filtered
-
-    def _follows(self, lemmas: Sequence[Lemma], losses: Sequence[_Lost]) -> bool:
-        """Whether the full stop alone establishes the new version's invariants.
-
-        Before the stop the system is the old version and after it the new one, so their own proofs
-        cover all other actions. Lemmas about the composition are proved for all actions first.
-        """
-        structure = {one.property.name for one in lemmas if one.origin == "structure"}
-        old = {one.property.name for one in lemmas if one.origin == "old"}
-        notes: list[str] = []
-        for lost in losses:
-            model = self._extended(lemmas, lost).model
-            silent = tuple(structs.replace(action, assertions=()) for action in model.actions)
-            frame = structs.replace(_only(model, structure), actions=silent)
-            houdini = Houdini(frame, structure, self._options, self._progress)
-            framed = houdini.run(assumed=houdini.generated).kept
-            names = {p.name for p in model.properties} - (structure - framed) - self._written
-            actions = tuple(a for a in model.actions if a.name in self._composed.upgrade_actions)
-            stop = structs.replace(_only(model, names), actions=actions)
-            failed = self._run(stop, set(), old | framed).failed
-            if not failed:
-                return True
-            if not notes:
-                notes = _failures("With the old version's invariants", failed)
-                self._notes += notes
-        return False
 
     def _inferred(self, real: Model, starts: Mapping[_Lost, Filtered], seconds: float) -> Attempt:
         """Infer further lemmas, and search for a counterexample meanwhile."""

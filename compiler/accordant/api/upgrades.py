@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
@@ -14,7 +14,16 @@ from typing import TYPE_CHECKING, Any
 from accordant.api.calls import Call, worker_pool
 from accordant.api.executions import save_executions
 from accordant.api.inferred import verify_with_found
-from accordant.api.proof import infer_seconds, options_of, prove, result_of
+from accordant.api.proof import (
+    _as_cached,
+    _is_settled,
+    _streamed,
+    infer_seconds,
+    options_of,
+    prove,
+    prove_all,
+    result_of,
+)
 from accordant.api.result import EXIT_CODES, Views, Warnings
 from accordant.api.result_cache import ResultCache
 from accordant.api.upgrade_plan import Plan, plan_of
@@ -80,6 +89,11 @@ class Checked:
         return self.verdict(mode)[0] == "proved"
 
     @property
+    def all_warnings(self) -> tuple[Diagnostic, ...]:
+        """The warnings about the new version and about the upgrade."""
+        return tuple(dict.fromkeys((*self.plan.new.warnings, *self.warnings)))
+
+    @property
     def safe(self) -> bool:
         """Whether the mode that was asked for is proved, or else any."""
         return self.proves(self.plan.mode or "stop")
@@ -101,21 +115,41 @@ class Checked:
 def verify_upgrades(
     paths: Sequence[Path], settings: Settings, stored: ResultCache, call: Call
 ) -> list[VerifyResult]:
-    """Verify the upgrade to each of some specs."""
+    """Verify some specs, each with the upgrade that the options or the spec itself names."""
     plans = [plan_of(compile_within(path, settings.timeout), settings) for path in paths]
     results = []
-    with worker_pool(settings.workers) as pool:
-        for plan in filter(None, plans):
-            call.begin(plan.new.model.name)
-            checked = check_upgrade(plan, settings, pool, call)
-            result = upgrade_result(checked, settings.details)
-            call.warn(result.warnings)
-            results.append(call.report(result))
-            if checked.old and all(checked.verdict(mode)[0] != "unknown" for mode in MODES):
-                stored.store(result)
-            if settings.save_executions is not None:
-                _save(settings.save_executions, checked, call)
+    for path, plan in zip(paths, plans, strict=True):
+        if plan is None:
+            results += prove_all([path], settings, stored, call)
+        else:
+            results.append(_verify(plan, settings, stored, call))
     return results
+
+
+def _verify(plan: Plan, settings: Settings, stored: ResultCache, call: Call) -> VerifyResult:
+    own, path = None, plan.new.source.path  # the report on the spec alone, which `--from` omits
+    warnings = () if settings.previous else plan.new.warnings
+    call.begin(plan.new.model.name, Warnings.of(warnings))
+
+    def streamed(cached: Settings, pool: Crew | None, call: Call) -> Report:
+        nonlocal own
+        report, own = _streamed(plan.new, cached, pool, call)
+        return report
+
+    with worker_pool(settings.workers) as pool:
+        checked = check_upgrade(
+            plan, settings, pool, call, first=None if settings.previous else streamed
+        )
+    result = upgrade_result(checked, settings.details, own)
+    call.warn(Warnings.of([w for w in checked.all_warnings if w not in warnings]))
+    call.report(result)
+    decided = checked.old and all(checked.verdict(mode)[0] != "unknown" for mode in MODES)
+    if decided and _is_settled(checked.new) and not plan.has_modules:
+        own = own and text_report(_as_cached(checked.new), path, settings.details)
+        stored.store(upgrade_result(checked, settings.details, own))
+    if settings.save_executions is not None:
+        _save(settings.save_executions, checked, call)
+    return result
 
 
 def _save(directory: Path, checked: Checked, call: Call) -> None:
@@ -132,12 +166,21 @@ def _save(directory: Path, checked: Checked, call: Call) -> None:
 
 
 def check_upgrade(
-    plan: Plan, settings: Settings, pool: Crew | None, call: Call, *, search: bool = True
+    plan: Plan,
+    settings: Settings,
+    pool: Crew | None,
+    call: Call,
+    *,
+    search: bool = True,
+    first: Callable[[Settings, Crew | None, Call], Report] | None = None,
 ) -> Checked:
-    """Verify an upgrade. Without `search`, no counterexample to the new version is looked for."""
-    start = time.monotonic()
+    """Verify an upgrade. Without `search`, no counterexample to the new version is looked for.
+
+    `first` verifies the new version by itself, in place of `prove`.
+    """
+    start, first = time.monotonic(), first or partial(prove, plan.new, search=search)
     with _with_cache(settings) as cached, interruptible(give_up=None), budget(settings.timeout):
-        checked = Checked(plan, prove(plan.new, cached, pool, call, search=search))
+        checked = Checked(plan, first(cached, pool, call))
         if checked.new.status == "nothing claimed" or not EXIT_CODES[checked.new.status]:
             _check(checked, cached, replace(options_of(cached, pool), instances=False), call)
     checked.seconds = time.monotonic() - start
@@ -165,8 +208,6 @@ def _check(checked: Checked, settings: Settings, options: VerifyOptions, call: C
             return
     old = [_with_inferred(one, report) for one, report in zip(plan.old, checked.old, strict=True)]
     new = _with_inferred(plan.new, checked.new)
-    reusable = all(p.status == "proved" for report in checked.old for p in report.properties)
-    reusable &= all(map(_is_closed, (*checked.old, checked.new)))
 
     def rolls(index: int) -> bool:
         """Whether an earlier upgrade can have been rolled, which nodes allow only with a proof."""
@@ -174,7 +215,9 @@ def _check(checked: Checked, settings: Settings, options: VerifyOptions, call: C
             pair = limited(None, partial(compose, [old[index]], old[index + 1], "rolling"))
         except Incompatible:
             return False
-        return attempt(pair, reusable, options, seconds, call.advance).execution is None
+        return (
+            attempt(pair, replace(options, objects=False), seconds, call.advance).execution is None
+        )
 
     def earlier(mode: Mode) -> Iterator[Mode]:
         for index, declared in enumerate(plan.earlier):
@@ -199,7 +242,7 @@ def _check(checked: Checked, settings: Settings, options: VerifyOptions, call: C
             checked.reasons[mode] = "unknown", "the time limit was reached; raise it with --timeout"
         else:
             checked.warnings |= dict.fromkeys(composed.warnings)
-            checked.attempts[mode] = attempt(composed, reusable, options, seconds, progress)
+            checked.attempts[mode] = attempt(composed, options, seconds, progress)
 
     if plan.mode is not None:
         check(plan.mode, seconds)
@@ -224,12 +267,6 @@ def _forbidden(old: Report, new: Report) -> Reachable | None:
     return None
 
 
-def _is_closed(report: Report) -> bool:
-    """Whether the proofs use only declared claims, and not those of linearization points."""
-    known = {*(p.property.name for p in report.properties), *(f.name for f in report.facts)}
-    return all(known.issuperset(result.leans_on) for result in report.properties)
-
-
 def _with_inferred(one: Compiled, report: Report) -> Compiled:
     if not report.inferred.text:
         return one
@@ -240,7 +277,7 @@ def _with_inferred(one: Compiled, report: Report) -> Compiled:
 # --- the result ---------------------------------------------------------------------------------
 
 
-def _data(checked: Checked) -> dict[str, Any]:
+def _data(checked: Checked, whole: str) -> dict[str, Any]:
     plan = checked.plan
     names = labels(len(plan.old) + 1)
     statuses = [report.status for report in checked.old] + ["not checked"] * len(plan.old)
@@ -265,8 +302,10 @@ def _data(checked: Checked) -> dict[str, Any]:
     composed = [found.composed for found in checked.attempts.values()]
     best = [found.composed for found in checked.attempts.values() if found.proved] or composed
     notes = [note for one in best for note in (*one.notes, *limits(one))]
+    notes += (bound for found in checked.attempts.values() for bound in found.bounds)
     notes += (note for one in best for note in checked.history.get(one.steps[-1].mode, ()))
     upgrade = {
+        "status": checked.status,
         "versions": [{"label": n, "file": file, "status": status} for n, file, status in versions],
         "mode": plan.mode,
         "arguments": plan.arguments,
@@ -281,18 +320,25 @@ def _data(checked: Checked) -> dict[str, Any]:
             )
         ),
     }
-    whole = {"status": checked.status, "seconds": round(checked.seconds, 3), "upgrade": upgrade}
-    return report_data(checked.new, files[-1]) | whole
+    more = {"status": whole, "seconds": round(checked.seconds, 3), "upgrade": upgrade}
+    return report_data(checked.new, files[-1]) | more
 
 
-def upgrade_result(checked: Checked, details: bool = False) -> VerifyResult:
-    """Return the verdicts as a result."""
+def upgrade_result(checked: Checked, details: bool = False, own: str | None = None) -> VerifyResult:
+    """Return the verdicts as a result.
+
+    With `own`, the text of the report on the spec alone, the result extends that report, and keeps
+    its status if the upgrade is safe.
+    """
     new, path = checked.plan.new, checked.plan.new.source.path
     if not checked.old:
-        text = f"{text_report(checked.new, path, details)}The upgrade was not checked.\n"
+        text = own or f"{text_report(checked.new, path, details)}The upgrade was not checked.\n"
         return result_of(new, checked.new, text)
-    data = cache(partial(_data, checked))
-    warnings = tuple(dict.fromkeys((*new.warnings, *checked.warnings)))
+    status = checked.new.status if own and checked.safe else checked.status
+    data, warnings = cache(partial(_data, checked, status)), checked.all_warnings
+
+    def whole() -> str:
+        return (f"{own}\n" if own else "") + upgrade_text(data())
 
     def outcomes() -> Iterator[Outcome]:
         yield from of_diagnostics(warnings)
@@ -302,12 +348,12 @@ def upgrade_result(checked: Checked, details: bool = False) -> VerifyResult:
     def part() -> Part:
         from accordant.report.html.verify import verify_part
 
-        return verify_part(data(), upgrade_text(data()), new.source.text)
+        return verify_part(data(), whole(), new.source.text)
 
     return VerifyResult(
         protocol=new.model.name,
         file=Path(path),
-        status=checked.status,
+        status=status,
         warnings=Warnings.of(warnings),
-        _views=Views(lambda: upgrade_text(data()), data, outcomes, part),
+        _views=Views(whole, data, outcomes, part),
     )

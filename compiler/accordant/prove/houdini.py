@@ -40,35 +40,59 @@ class Filtered:
 
 
 class Houdini:
-    """One model. All of its assertions and properties are required, except the `candidates`."""
+    """One model. All of its assertions and properties are required, except the `candidates`.
+
+    With `dropped` it is one of the other parts of a run, and shares that set with the first.
+    """
 
     def __init__(
-        self, model: Model, candidates: Set[str], options: VerifyOptions, progress: Progress
+        self,
+        model: Model,
+        candidates: Set[str],
+        options: VerifyOptions,
+        progress: Progress,
+        dropped: set[str] | None = None,
     ) -> None:
         self._model, self._candidates = model, frozenset(candidates)
         self._options, self._progress = options, progress
         progress(0, 1, "generating proof obligations")
         self._axioms = usable(model, prove_facts(model, options.cache))
         self._work = work_of(model, self._axioms)
-        self._dropped: set[str] = set()
+        self._dropped = set() if dropped is None else dropped
+        self._answers = [
+            Answer(task, NOT_ASKED, (), 0.0)
+            for task in self._work.tasks
+            if dropped is None or task.obligation.action is not None
+        ]
 
-    @property
-    def generated(self) -> frozenset[str]:
-        """The properties that the encoding adds, which are true of every state of the model."""
-        declared = {p.name for p in self._model.properties}
-        return frozenset(p.name for p in self._work.properties) - declared
+    def run(self, others: Sequence[Model] = (), *, finish: bool = False) -> Filtered:
+        """Filter the candidates.
 
-    def run(self, *, assumed: Set[str] = frozenset(), finish: bool = False) -> Filtered:
-        """Filter the candidates. The caller vouches for the properties that are `assumed`.
+        The `others` have further actions of the same system, and no initial states of their own.
+        They have its properties by name, simplified for the states in which those actions apply.
 
         It ends at the first failure of a required claim. With `finish` it continues as if that
         claim held, so that the candidates are of use to a search for further lemmas.
         """
-        tasks = (task for task in self._work.tasks if task.obligation.name not in assumed)
-        answers = [Answer(task, NOT_ASKED, (), 0.0) for task in tasks]
         failed: dict[str, Obligation] = {}
+        parts, before = [self], -1
+        while before != len(self._dropped) and (finish or not failed):
+            before = len(self._dropped)
+            for index in range(1 + len(others)):
+                if failed and not finish:
+                    break
+                if index == len(parts):
+                    given = self._candidates, self._options, self._progress, self._dropped
+                    parts.append(Houdini(others[index - 1], *given))
+                parts[index]._filter(failed, finish)
+        count = sum(len(part._answers) for part in parts)
+        return Filtered(self._candidates - self._dropped, tuple(failed.values()), count)
+
+    def _filter(self, failed: dict[str, Obligation], finish: bool) -> None:
+        """Solve until each obligation is dropped, has `failed`, or follows from what is left."""
+        answers = self._answers
         while finish or not failed:
-            answers = [a for a in answers if a.obligation.name not in self._dropped]
+            answers[:] = [a for a in answers if a.obligation.name not in self._dropped]
             due = [
                 i
                 for i, answer in enumerate(answers)
@@ -87,7 +111,6 @@ class Houdini:
                     self._dropped.add(obligation.name)
                 else:
                     failed[obligation.name] = obligation
-        return Filtered(self._candidates - self._dropped, tuple(failed.values()), len(answers))
 
     def excludes(self, names: Set[str]) -> bool:
         """Whether the properties show that one of these actions is never enabled."""

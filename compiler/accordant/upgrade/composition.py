@@ -18,12 +18,8 @@ Why it is sound: every run of a real cluster is an execution of the composed mod
 - *Assumptions.* Those on parameters and constants are both versions', since the cluster has to meet
   both. Whatever else differs in what is assumed is refused: see `conflicts`.
 
-What is proved is the new version's safety, read through `views`, and all assertions.
-
-Why a stop can reuse the proofs of both versions. Before the stop, the old variables take the steps
-of the old model, so its invariants hold. After it, the state as the views show it takes the steps
-of the new model, and an upgrade leaves it unchanged. So it is enough that the stop establishes the
-new invariants, and that the upgrades preserve them.
+What is checked is the new version's safety, read through `views`, its claims of linearizability,
+and all assertions. `claims` finds those for which that is not enough.
 """
 
 from __future__ import annotations
@@ -69,9 +65,9 @@ class Composed(Compiled):
     """Versions as one spec. Its properties are the new version's safety and `upgrade invariant`s.
 
     `versions` are oldest first, with one of `steps` between each two. `notes` say what gets lost
-    between them. `lemmas` and `facts` are candidates for `extended`. If it `reuses_proofs`, and
-    both versions are proved, only the `upgrade_actions` need to preserve the lemmas. `whole` is
-    what was lowered: `protocol`, and the assignments that code can't make.
+    between them. `lemmas` and `facts` are candidates for `extended`. `whole` is
+    what was lowered: `protocol`, and the assignments that code can't make. `gaps` say which
+    claims it does not cover, so that its proof is none of the upgrade.
     """
 
     versions: tuple[Version, ...]
@@ -79,8 +75,8 @@ class Composed(Compiled):
     notes: tuple[str, ...]
     lemmas: tuple[Lemma, ...]
     facts: tuple[Lemma, ...]
-    reuses_proofs: bool
     whole: checked.Protocol
+    gaps: tuple[str, ...]
 
     @property
     def upgrade_actions(self) -> tuple[str, ...]:
@@ -152,8 +148,8 @@ def compose(
         joined.notes,
         _named_apart(joined.lemmas, whole),
         joined.facts,
-        joined.reuses_proofs,
         whole,
+        tuple(reason for _, reason in joined.gaps),
     )
 
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from accordant.model.layout import RoleLayout, StoredLeaf
 from accordant.model.system import Action, Forged, Model, Requested, Ticked
-from accordant.model.term import TRUE, Apply, Term, conjunction, equivalence, negation
+from accordant.model.term import TRUE, Apply, Symbol, Term, conjunction, equivalence, negation
 from accordant.upgrade.result import Step
 
 
@@ -23,7 +23,7 @@ def gated(model: Model, steps: Sequence[Step], old_messages: Collection[str]) ->
         trigger = action.trigger
         if step.stopped is None or isinstance(trigger, Ticked):
             return TRUE
-        stopped = _value(model.ghosts, step.stopped)
+        stopped = Apply(symbol_of(model.ghosts, step.stopped), ())
         if isinstance(trigger, Forged):
             return TRUE if trigger.message in old_messages else stopped
         request = trigger.request if isinstance(trigger, Requested) else ""
@@ -33,7 +33,7 @@ def gated(model: Model, steps: Sequence[Step], old_messages: Collection[str]) ->
             return stopped
         if any(request in (earlier.upgrade, earlier.stop) for earlier in steps[:index]):
             return TRUE  # a node catches up while it is stopped
-        return equivalence(_value(roles[action.role], step.flag, action.node), stopped)
+        return equivalence(Apply(symbol_of(roles[action.role], step.flag), (action.node,)), stopped)
 
     if not any(step.stopped for step in steps):
         return model
@@ -44,7 +44,8 @@ def gated(model: Model, steps: Sequence[Step], old_messages: Collection[str]) ->
     return replace(model, actions=tuple(actions))
 
 
-def _value(layout: RoleLayout, name: str, *node: Term) -> Term:
+def symbol_of(layout: RoleLayout, name: str) -> Symbol:
+    """Return the symbol of a Boolean variable."""
     (stored,) = (variable.stored for variable in layout.variables if variable.name == name)
     assert isinstance(stored, StoredLeaf)
-    return Apply(stored.symbol, node)
+    return stored.symbol

@@ -17,6 +17,7 @@ from accordant.check.finiteness import uses_integers
 from accordant.diagnostics import Diagnostic, SpecError
 from accordant.emit.effects import durability
 from accordant.upgrade import handlers, lemmas, terms, texts
+from accordant.upgrade.claims import Continuity
 from accordant.upgrade.conflicts import conflicts, is_given_up
 from accordant.upgrade.extension import events_of, named_types
 from accordant.upgrade.pairing import Pairing, state_variable, variables_of
@@ -49,7 +50,7 @@ class Joined:
     facts: tuple[Lemma, ...] = ()
     notes: tuple[str, ...] = ()
     warnings: tuple[Diagnostic, ...] = ()
-    reuses_proofs: bool = False
+    gaps: tuple[tuple[str, str], ...] = ()
 
     @staticmethod
     def of(spec: Spec) -> Joined:
@@ -262,11 +263,8 @@ class Joining:
             linearizables=pairing.from_new.of(new.linearizables),
         )
         steps = (*self._old.steps, step)
-        claims = [
-            self._after_stops(viewed(pairing.from_new.of(claim), views, self._numbers), steps)
-            for claim in new.properties
-            if claim.kind in ("safety", "invariant")
-        ]
+        continuity = Continuity(pairing, self.programs)
+        claims = list(self._claims(views, steps, continuity.shared))
         written = tuple(self._upgrade_invariants(protocol))
         safety = tuple(claim for claim in claims if claim.kind == "safety")
         protocol = replace(protocol, properties=_distinct(safety, written, "", all_=True))
@@ -298,12 +296,12 @@ class Joining:
                         *self._old.notes,
                         *pairing.notes,
                         *self._unobserved(safety),
-                        *self._rewritten(),
+                        *continuity.notes(),
                     )
                 )
             ),
             (*self._old.warnings, *pairing.diagnostics.sorted()),
-            pairing.stop and pairing.keeps_channels and not new.linearizables and len(steps) == 1,
+            (*(gap for gap in self._old.gaps if gap[0] in continuity.shared), *continuity.gaps()),
         )
 
     # --- handlers ---
@@ -324,12 +322,26 @@ class Joining:
             and old != new
             and old.fields == new.fields
         )
-        return View(self._flags[name], program, state_variable(role), crashed, timers)
+        return View(
+            self._flags[name],
+            program,
+            self.programs.stored(name),
+            state_variable(role),
+            crashed,
+            timers,
+        )
 
     def _translated(self, view: View) -> View:
         old, role = self.pairing.from_old, owner_of(view.flag)
         program, state = old.block(role, view.program), None if role in old.states else view.state
-        return View(old.of(view.flag), program, state, view.crashed, old.of(view.timers))
+        return View(
+            old.of(view.flag),
+            program,
+            old.block(role, view.stored),
+            state,
+            view.crashed,
+            old.of(view.timers),
+        )
 
     def _handlers(self, role: checked.Role, views: Sequence[View]) -> list[checked.Handler]:
         name, pairing = role.type.name, self.pairing
@@ -410,6 +422,24 @@ class Joining:
             with suppress(SpecError):
                 yield from texts.invariants((declared,), new, protocol, flag, self._numbers)
 
+    def _claims(
+        self, views: Sequence[View], steps: Sequence[Step], shared: Collection[str]
+    ) -> Iterator[checked.Property]:
+        """Yield the new version's properties as they apply to nodes of all versions.
+
+        One that the old version claims too must also hold of the old nodes' stored values.
+        """
+        for own in self._new.protocol.properties:
+            if own.kind not in ("safety", "invariant"):
+                continue
+            claim, step = self.pairing.from_new.of(own), lemmas.is_step_property(own)
+            found = viewed(claim, views, self._numbers, "step" if step else "migrated")
+            if own.name in shared and not self.pairing.stop:
+                stored = viewed(claim, views, self._numbers, "stored")
+                if handlers.canonical(stored) != handlers.canonical(found):
+                    found = replace(found, body=terms.all_of((found.body, stored.body), own.span))
+            yield self._after_stops(found, steps)
+
     def _old_lemmas(self, stopped: Expression | None) -> Iterator[Lemma]:
         own = (
             Lemma(p, "old", p.name)
@@ -450,18 +480,6 @@ class Joining:
             (_KINDS[kind], role, name): s.name for (kind, role, name), s in old.signatures.items()
         }
         return {key: now.get((key[0], key[1], name), name) for key, name in names.items()}
-
-    def _rewritten(self) -> Iterator[str]:
-        """Say which variables of the safety properties change in a way that the views hide."""
-        for claim in self._new.protocol.properties:
-            for part in checked.walk(claim) if claim.kind == "safety" else ():
-                if isinstance(part, checked.Variable) and part.kind in ("durable", "volatile"):
-                    place = owner_of(part), part.name
-                    if place in self.programs.assigned["upgrade"] and self.pairing.pairs[place].old:
-                        yield (
-                            f"`{claim.name}` reads `{part.name}` as `on upgrade` assigns it, also "
-                            "on old nodes: it says nothing of the values before the migration"
-                        )
 
     def _unobserved(self, safety: Sequence[checked.Property]) -> Iterator[str]:
         """Say which ghosts and outputs of the safety properties the old version lacks."""

@@ -92,7 +92,6 @@ class Pairing:
         self.notes: list[str] = []
         self.conflicts: list[Incompatible] = []
         self.diagnostics = Diagnostics()
-        self.keeps_channels = True  # whether the new version's messages take only its own ways
         self.messages = self._events(old.messages, new.messages)
         self.requests = self._events(old.requests, new.requests)
         self.outputs = self._events(old.outputs, new.outputs)
@@ -179,7 +178,6 @@ class Pairing:
         merged = replace(new, fields=tuple(fields))
         if not isinstance(new, checked.Message):
             return replace(merged, roles=tuple(dict.fromkeys((*new.roles, *old.roles))))
-        self.keeps_channels &= _same_ways(old, new)
         ways: dict[tuple[types.RoleType, types.RoleType], bool] = {}
         for way in (*new.channels, *old.channels):
             ends = way.sender, way.receiver

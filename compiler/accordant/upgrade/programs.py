@@ -139,6 +139,14 @@ class Programs:
                 found.append(_reset(new, self._pairing.from_new))
         return (*found, *self.written.get(("upgrade", role), ()))
 
+    def stored(self, role: str) -> Block:
+        """Return statements that migrate only the variables that change their name or type."""
+        found = list(self.upgrade(role, observed=True))
+        for name, pair in self._pairing.of_role(role):
+            if pair.alike and pair.old and pair.new and (role, name) in self.assigned["upgrade"]:
+                found += self._copy(pair.old, pair.new, "upgrade")
+        return tuple(found)
+
     def rollback(self, role: str) -> Block:
         """Return the statements of a rollback. Raises `Incompatible` if state can't go back."""
         found: list[Statement] = []

@@ -3,14 +3,20 @@
 The migration is executed symbolically, which gives each variable of the new version as an
 expression over those of the old. A formula of the new version reads that expression where the node
 is not upgraded. So its truth does not change when the node upgrades.
+
+That hides what the migration overwrites. So there is a second reading, of the *stored* values: a
+variable that keeps its name and type is the old one, whatever the migration will make of it.
+Histories record these values. A step property compares them in the step in which the node changes
+version, and so sees the crash and the migration.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from itertools import count
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, Literal, TypeAlias, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -25,28 +31,32 @@ _T = TypeVar("_T")
 _Value: TypeAlias = Callable[[Sequence[Expression]], Expression]
 """A variable: its value below some keys, which may be none."""
 _Loop: TypeAlias = tuple[checked.Pattern, Expression]
+Reading: TypeAlias = Literal["migrated", "stored", "step"]
+"""How old nodes are read. `step` is `stored` for a node that changes version, else `migrated`."""
 _HELP = "formulas read an old node through the migration: assign a simpler expression"
 
 
 class View(Struct, frozen=True):
     """How the nodes of one role look to the new version, as long as `flag` is false.
 
-    `program` turns what they have into what they would have. `state` is the role's state as a
+    `program` turns what they have into what they would have, and `stored` only gives it the new
+    names. `state` is the role's state as a
     variable. If they are `crashed`, they count as down and have no timers; otherwise each of
     `timers`, a pair of a new and an old one, is read as the old.
     """
 
     flag: checked.Variable
     program: tuple[checked.Statement, ...]
+    stored: tuple[checked.Statement, ...]
     state: checked.Variable | None
     crashed: bool
     timers: tuple[tuple[checked.Timer, checked.Timer], ...]
 
 
-def viewed(root: _T, views: Sequence[View], numbers: count[int]) -> _T:
+def viewed(root: _T, views: Sequence[View], numbers: count[int], how: Reading = "migrated") -> _T:
     """Return code or a formula that reads other nodes through the views, the last one first."""
     for view in reversed(views):
-        root = _Reader(view, numbers).applied(root)
+        root = _Reader(view, numbers).applied(root, how)
     return root
 
 
@@ -60,9 +70,15 @@ def _split(node: Expression) -> tuple[Expression, list[Expression]]:
 
 
 def _reading(
-    root: _T, read: Callable[[Any, list[Expression]], Any], after: Callable[[Any], Any]
+    root: _T,
+    read: Callable[[Any, list[Expression]], Any],
+    after: Callable[[Any], Any],
+    history: Callable[[Expression], Expression] | None = None,
 ) -> _T:
-    """Rewrite what reads the state, each variable together with its keys; then all other nodes."""
+    """Rewrite what reads the state, each variable together with its keys; then all other nodes.
+
+    `history` rewrites the bodies of histories instead.
+    """
     done: dict[int, Any] = {}
 
     def parts(node: Any) -> Any:
@@ -80,6 +96,8 @@ def _reading(
             if isinstance(base, checked.Observed):
                 base, keys = parts(base), list(map(visit, keys))
                 done[id(node)] = after(read(base, keys) or terms.looked_up(base, keys))
+            elif history and isinstance(node, checked.Definition) and node.history:
+                done[id(node)] = replace(node, body=history(node.body))
             else:
                 done[id(node)] = after(parts(node))
         return done[id(node)]
@@ -92,38 +110,51 @@ class _Reader:
 
     def __init__(self, view: View, numbers: count[int]) -> None:
         self._view, self._numbers = view, numbers
-        self._values = _Run(view, numbers).values
+        self._migrated = _Run(view.program, view.state, numbers).values
+        self._stored = _Run(view.stored, view.state, numbers).values
         self._computed: set[Span] = set()  # the places of `.next` and `.previous` in the migration
 
-    def applied(self, root: _T) -> _T:
-        return _reading(root, self._read, self._named)
+    def applied(self, root: _T, how: Reading) -> _T:
+        history = partial(self.applied, how="stored")
+        return _reading(root, partial(self._read, how), self._named, history)
 
-    def _read(self, read: Any, keys: list[Expression]) -> Expression | None:
+    def _read(self, how: Reading, read: Any, keys: list[Expression]) -> Expression | None:
         view, node, span = self._view, getattr(read, "node", None), read.span
         if node is None or node.type != view.flag.role or isinstance(node, checked.SelfNode):
             return None
+        if how == "step":  # the two agree where the node is upgraded at the time that is read
+            plain = terms.looked_up(read, keys)
+            return terms.choice(
+                checked.Read(node, view.flag, span, not read.old),
+                self._read("stored", read, keys) or plain,
+                self._read("migrated", read, keys) or plain,
+            )
+        values = self._stored if how == "stored" else self._migrated
+        crashed = view.crashed and how != "stored"
         upgraded = checked.Read(node, view.flag, span, read.old)
         match read:
-            case checked.Read(variable=variable) if variable.name in self._values:
-                migrated = self._at(variable.name, node, keys, read.old)
+            case checked.Read(variable=variable) if variable.name in values:
+                migrated = self._at(values[variable.name], node, keys, read.old)
                 return terms.choice(upgraded, terms.looked_up(read, keys), migrated)
-            case checked.InState() if view.state is not None and "state" in self._values:
+            case checked.InState() if view.state is not None and "state" in values:
                 assert isinstance(view.state.type, types.EnumType)
                 wanted = checked.EnumValue(view.state.type, read.state, span)
-                there = terms.equals(self._at("state", node, (), read.old), wanted)
+                there = terms.equals(self._at(values["state"], node, (), read.old), wanted)
                 return terms.choice(upgraded, read, there)
-            case checked.InPhase(phase="Down") if view.crashed:
+            case checked.InPhase(phase="Down") if crashed:
                 return terms.choice(upgraded, read, terms.negated(replace(read, phase="Fresh")))
-            case checked.Deadline() if view.crashed:
+            case checked.Deadline() if crashed:
                 return terms.choice(upgraded, read, checked.NoneValue(read.type, span))
             case checked.Deadline() if read.timer in (timers := dict(view.timers)):
                 return terms.choice(upgraded, read, replace(read, timer=timers[read.timer]))
             case _:
                 return None
 
-    def _at(self, name: str, node: Expression, keys: Sequence[Expression], old: bool) -> Expression:
+    def _at(
+        self, variable: _Value, node: Expression, keys: Sequence[Expression], old: bool
+    ) -> Expression:
         holes = [checked.Binding("key", k.type, next(self._numbers), k.span) for k in keys]
-        value = self._values[name]([checked.Local(hole, hole.span) for hole in holes])
+        value = variable([checked.Local(hole, hole.span) for hole in holes])
         for part in checked.walk(value):
             if isinstance(part, checked.Best):
                 raise incompatible("a formula can't read this `min` or `max`", part.span, _HELP)
@@ -181,10 +212,15 @@ class _Context:
 class _Run:
     """Executes a program. `values` has the variables that it writes, over the state before it."""
 
-    def __init__(self, view: View, numbers: count[int]) -> None:
-        self._state, self._numbers = view.state, numbers
+    def __init__(
+        self,
+        program: Sequence[checked.Statement],
+        state: checked.Variable | None,
+        numbers: count[int],
+    ) -> None:
+        self._state, self._numbers = state, numbers
         self.values: dict[str, _Value] = {}
-        self._block(view.program, _Context({}))
+        self._block(program, _Context({}))
 
     def _now(self, node: _T, context: _Context) -> _T:
         values = dict(self.values)

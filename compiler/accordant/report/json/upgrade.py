@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, cast
 
 from accordant.diagnostics import Span
 from accordant.model.system import Action, Model, Requested
 from accordant.report.text.executions import trace_data
+from accordant.report.text.linearizability import history_lines
 from accordant.report.text.sequence_diagram import Event, diagram
 from accordant.report.text.upgrade import STOP, step_text
 from accordant.verdict import Reachable
@@ -35,9 +36,11 @@ def execution_data(model: Model, execution: Reachable, of: Composed | str) -> di
     else:
         where = _Translation(of, roles, data).apply(actions, where)
     spans = {claim.name: claim.span for action in model.actions for claim in action.assertions}
-    span = (spans | {claim.name: claim.span for claim in model.properties})[execution.name]
+    spans |= {claim.name: claim.span for claim in model.properties}
+    spans |= {claim.name: claim.span for claim in model.linearizabilities}
+    span = spans[execution.name]
     about = {"violates": execution.name, "place": _place(span), "searched": execution.bound}
-    return data | about | {"text": _text(data, where)}
+    return data | about | {"text": _text(data, where, history_lines(model, execution.trace))}
 
 
 class _Translation:
@@ -85,10 +88,22 @@ class _Translation:
             if request in (one.upgrade, one.rollback):
                 verb = "upgrade" if request == one.upgrade else "roll back"
                 step["event"] = f"{verb} to {self._labels[self._index(node)]}"
+                changed["variables"] |= self._overwritten(node, index)
             elif request == one.stop:
                 step["event"] = STOP
         changed["variables"] = self._variables(changed["variables"])
         changed["records"] = [self._words(record) for record in changed["records"]]
+
+    def _overwritten(self, node: str, before: int) -> dict[str, str]:
+        """Return the variables that a change of version leaves with other values than they had."""
+        role, versions = self._roles[node], self._composed.versions
+        source = {own: name for name, own in _variables_of(versions[before], role).items()}
+        return {
+            place: self._now[place]
+            for name, own in _variables_of(versions[self._index(node)], role).items()
+            if own in source and (place := f"{node}.{name}") in self._now
+            if self._now[place] != self._now.get(f"{node}.{source[own]}")
+        }
 
     def _variables(self, values: Mapping[str, str]) -> dict[str, str]:
         """Return the variables of the version that each node runs, under their names there."""
@@ -141,7 +156,7 @@ def _place(span: Span | None) -> dict[str, Any] | None:
     }
 
 
-def _text(data: Mapping[str, Any], where: list[str]) -> str:
+def _text(data: Mapping[str, Any], where: list[str], history: Iterable[str]) -> str:
     first = ", ".join(f"{node} {version}" for node, version in data["versions"].items())
     lines, events = [*where, f"  versions at first: {first}", "steps"], list[Event]()
     width = len(str(len(data["steps"])))
@@ -157,4 +172,4 @@ def _text(data: Mapping[str, Any], where: list[str]) -> str:
     nodes = [
         n for n in dict.fromkeys((*data["versions"], *(e.node for e in events))) if n in involved
     ]
-    return "\n".join((*lines, "", diagram(nodes, events)))
+    return "\n".join((*lines, *history, "", diagram(nodes, events)))

@@ -63,8 +63,8 @@ def remarks(data: Data) -> Iterator[str]:
     if upgrade["stop"]["status"] == "proved":
         first = upgrade["versions"][0]["file"]
         yield f"the proof covers clusters that began with {first}; repeat --from for older ones"
-    if data["linearizabilities"] or data["possibilities"] or data["eventualities"]:
-        yield "liveness and linearizability are checked for the new version alone"
+    if data["possibilities"] or data["eventualities"]:
+        yield "liveness is checked for the new version alone"
 
 
 def advice(data: Data) -> Iterator[str]:
@@ -90,6 +90,8 @@ def conclusion(data: Data) -> str:
     """Return the verdict in a sentence, without its first word."""
     upgrade = data["upgrade"]
     text = f"{data['protocol']}, from {upgrade['versions'][-2]['file']}"
+    if upgrade["status"] != data["status"]:
+        text += f"; {upgrade['status']}"
     for mode in ("rolling", "rollback"):
         status = upgrade[mode]["status"]
         if status != "not checked" and (mode, status) != ("rolling", "proved"):

@@ -1,0 +1,107 @@
+"""What becomes of the old version's claims, and which claims cannot be checked across an upgrade.
+
+A claim of both versions speaks of old and new nodes, and of the past, together. The composition can
+check that only if the new version continues or converts what the old claim reads.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TypeAlias
+
+from accordant.check import checked
+from accordant.upgrade.extension import events_of
+from accordant.upgrade.handlers import canonical
+from accordant.upgrade.lemmas import is_step_property
+from accordant.upgrade.pairing import Pairing, Place
+from accordant.upgrade.programs import Programs
+from accordant.upgrade.translation import owner_of
+
+Claim: TypeAlias = checked.Property | checked.Linearizable
+_Event: TypeAlias = checked.Message | checked.Request | checked.Output
+
+
+def claims_of(protocol: checked.Protocol) -> list[Claim]:
+    """Return the safety properties and the claims of linearizability."""
+    return [*(p for p in protocol.properties if p.kind == "safety"), *protocol.linearizables]
+
+
+class Continuity:
+    """The claims of two versions. Two are the same claim if they have one name or one formula."""
+
+    def __init__(self, pairing: Pairing, programs: Programs) -> None:
+        self._pairing, self._programs = pairing, programs
+        olds = [(old, canonical(old)) for old in claims_of(pairing.last)]
+        self._pairs = [
+            (old, new)
+            for new in claims_of(pairing.new)
+            for form in (canonical(new),)
+            for old, before in olds
+            if old.name == new.name or before == form
+        ]
+        self.shared = {new.name for _, new in self._pairs}
+
+    def gaps(self) -> Iterator[tuple[str, str]]:
+        """Yield the claims of both versions that start afresh in the new one, each with why."""
+        for old, new in self._pairs:
+            lost, fresh = sorted(self._apart(old, True)), sorted(self._apart(new, False))
+            if lost and fresh:
+                change = f"reads `{fresh[0]}` in place of `{lost[0]}`, which the upgrade drops"
+                if lost[0] in fresh:
+                    change = f"reads `{lost[0]}`, which starts again or is overwritten"
+                yield new.name, f"`{new.name}` can't be checked across the upgrade: it {change}"
+
+    def _apart(self, claim: Claim, old: bool) -> Iterator[str]:
+        """Yield what a claim reads that has no counterpart in the other version."""
+        pairing = self._pairing
+        mixes = not pairing.stop or (isinstance(claim, checked.Property) and _has_memory(claim))
+        for place in _places(claim):
+            if (pair := pairing.pairs.get(place)) is None:
+                continue  # of an object
+            variable = pair.old if old else pair.new
+            converted = old and not pair.alike and place in self._programs.read["upgrade"]
+            if variable is None or variable.kind == "const" or converted:
+                continue
+            if variable.kind == "ghost":
+                if not pair.kept or place in self._programs.assigned["upgrade"]:
+                    yield place[1]
+            elif mixes and not pair.alike:
+                yield place[1]
+        continued = {event.name for event in events_of(pairing.new)} & {
+            new.name for (_, role, _), new in pairing.from_old.signatures.items() if not role
+        }
+        for part in checked.walk(claim):
+            if isinstance(part, _Event) and part.name not in continued:
+                yield part.name
+
+    def notes(self) -> Iterator[str]:
+        """Say which claims end with the old version, and which see only migrated values."""
+        continued = {old.name for old, _ in self._pairs}
+        for old in claims_of(self._pairing.last):
+            if old.name not in continued:
+                yield f"only the old version claims `{old.name}`: the upgrade may violate it"
+        for new in claims_of(self._pairing.new):
+            for place in _places(new):
+                pair = self._pairing.pairs.get(place)
+                if pair is None or not pair.old or place not in self._programs.assigned["upgrade"]:
+                    continue
+                step = isinstance(new, checked.Property) and is_step_property(new)
+                if not (pair.alike and (step or new.name in self.shared)):
+                    yield (
+                        f"`{new.name}` reads `{place[1]}` as `on upgrade` assigns it, also "
+                        "on old nodes: it says nothing of the values before the migration"
+                    )
+
+
+def _places(claim: Claim) -> Iterator[Place]:
+    for part in checked.walk(claim):
+        if isinstance(part, checked.Variable):
+            yield owner_of(part), part.name
+        elif isinstance(part, checked.InState):
+            yield str(part.node.type), "state"
+
+
+def _has_memory(claim: checked.Property) -> bool:
+    """Whether a property compares variables with their earlier values."""
+    histories = (isinstance(p, checked.Definition) and p.history for p in checked.walk(claim))
+    return is_step_property(claim) or any(histories)
