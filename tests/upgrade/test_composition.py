@@ -141,7 +141,10 @@ def test_an_upgrade_does_not_change_what_formulas_see(name: str) -> None:
         "    and old(n.table[k]) = n.table[k] and (old(n is Up) iff n is Up)\n"
         "    and (old(n.count = c) iff n.count = c)\n"
     )
-    assert not failures(composed("rolling", old, new).model, set())
+    # The state keeps its name and type, so a step property does see that it is overwritten.
+    assert failures(composed("rolling", old, new).model, set()) == ["same"] * ("become" in body)
+    kept = edited(new, " and (old(n is Up) iff n is Up)", "")
+    assert not failures(composed("rolling", old, kept).model, set())
     wrong = edited(new, "(old(n is Up) iff n is Up)", "false")
     assert failures(composed("rolling", old, wrong).model, set()) == ["same"]
 

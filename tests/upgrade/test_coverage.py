@@ -71,9 +71,10 @@ def test_joining_is_not_covered_if_the_old_code_counted_all_nodes(mode: Mode) ->
     assert not list(limits(composed(mode, new, new)))
 
 
-def test_a_property_does_not_see_what_the_migration_overwrites() -> None:
+def test_a_new_property_does_not_see_what_the_migration_overwrites() -> None:
     new = edited(GUARDED, ("    on Open:", "    on upgrade: open := false\n    on Open:"))
-    (note,) = composed("rolling", GUARDED, new).notes
+    assert not composed("rolling", GUARDED, new).notes
+    (note,) = composed("rolling", GUARDED.partition("safety")[0], new).notes
     assert "`asked` reads `open` as `on upgrade` assigns it" in note
 
 

@@ -241,7 +241,7 @@ class _Proof:
         candidates = {*first.values(), *self._written} - required
         model = _only(model, required | candidates)
         model = structs.replace(model, axioms=(*model.axioms, *of_all_nodes(self._composed, model)))
-        first_phase, *others = phases(self._composed, model)
+        first_phase, others = phases(self._composed, model)
         houdini = Houdini(first_phase, candidates, self._options, self._progress)
         filtered = houdini.run(others, finish=finish)
         if not filtered.failed and houdini.excludes(self._stops):

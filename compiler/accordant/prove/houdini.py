@@ -7,7 +7,7 @@ repeated (Cormac Flanagan and K. Rustan M. Leino, Houdini, an Annotation Assista
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Callable, Sequence, Set
 from dataclasses import dataclass, replace
 
 from accordant.deadline import OutOfTime, time_left
@@ -40,36 +40,27 @@ class Filtered:
 
 
 class Houdini:
-    """One model. All of its assertions and properties are required, except the `candidates`.
-
-    With `dropped` it is one of the other parts of a run, and shares that set with the first.
-    """
+    """One model. All of its assertions and properties are required, except the `candidates`."""
 
     def __init__(
-        self,
-        model: Model,
-        candidates: Set[str],
-        options: VerifyOptions,
-        progress: Progress,
-        dropped: set[str] | None = None,
+        self, model: Model, candidates: Set[str], options: VerifyOptions, progress: Progress
     ) -> None:
         self._model, self._candidates = model, frozenset(candidates)
         self._options, self._progress = options, progress
         progress(0, 1, "generating proof obligations")
         self._axioms = usable(model, prove_facts(model, options.cache))
         self._work = work_of(model, self._axioms)
-        self._dropped = set() if dropped is None else dropped
-        self._answers = [
-            Answer(task, NOT_ASKED, (), 0.0)
-            for task in self._work.tasks
-            if dropped is None or task.obligation.action is not None
-        ]
+        self._dropped: set[str] = set()
+        self._answers = [Answer(task, NOT_ASKED, (), 0.0) for task in self._work.tasks]
 
-    def run(self, others: Sequence[Model] = (), *, finish: bool = False) -> Filtered:
+    def run(
+        self, others: Sequence[tuple[Model, Callable[[str], bool]]] = (), *, finish: bool = False
+    ) -> Filtered:
         """Filter the candidates.
 
         The `others` have further actions of the same system, and no initial states of their own.
         They have its properties by name, simplified for the states in which those actions apply.
+        Each says which of them are its goals; every action needs every goal in one of them.
 
         It ends at the first failure of a required claim. With `finish` it continues as if that
         claim held, so that the candidates are of use to a search for further lemmas.
@@ -82,11 +73,21 @@ class Houdini:
                 if failed and not finish:
                     break
                 if index == len(parts):
-                    given = self._candidates, self._options, self._progress, self._dropped
-                    parts.append(Houdini(others[index - 1], *given))
+                    parts.append(self._part(*others[index - 1]))
                 parts[index]._filter(failed, finish)
         count = sum(len(part._answers) for part in parts)
         return Filtered(self._candidates - self._dropped, tuple(failed.values()), count)
+
+    def _part(self, model: Model, is_goal: Callable[[str], bool]) -> Houdini:
+        part = Houdini(model, self._candidates, self._options, self._progress)
+        part._dropped = self._dropped
+        part._answers = [
+            answer
+            for answer in part._answers
+            if answer.obligation.kind == "assertion"
+            or (answer.obligation.kind == "preserved" and is_goal(answer.obligation.name))
+        ]
+        return part
 
     def _filter(self, failed: dict[str, Obligation], finish: bool) -> None:
         """Solve until each obligation is dropped, has `failed`, or follows from what is left."""

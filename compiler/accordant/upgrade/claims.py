@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from typing import TypeAlias
 
 from accordant.check import checked
-from accordant.upgrade.extension import events_of
 from accordant.upgrade.handlers import canonical
 from accordant.upgrade.lemmas import is_step_property
 from accordant.upgrade.pairing import Pairing, Place
@@ -44,35 +43,39 @@ class Continuity:
     def gaps(self) -> Iterator[tuple[str, str]]:
         """Yield the claims of both versions that start afresh in the new one, each with why."""
         for old, new in self._pairs:
-            lost, fresh = sorted(self._apart(old, True)), sorted(self._apart(new, False))
+            after = dict(self._reads(new))
+            fresh = [place[1] for place, continues in after.items() if not continues]
+            lost = [place[1] for place, _ in self._reads(old, True) if not after.get(place)]
             if lost and fresh:
-                change = f"reads `{fresh[0]}` in place of `{lost[0]}`, which the upgrade drops"
+                change = f"reads `{fresh[0]}` in place of `{lost[0]}`, which is not carried over"
                 if lost[0] in fresh:
                     change = f"reads `{lost[0]}`, which starts again or is overwritten"
                 yield new.name, f"`{new.name}` can't be checked across the upgrade: it {change}"
 
-    def _apart(self, claim: Claim, old: bool) -> Iterator[str]:
-        """Yield what a claim reads that has no counterpart in the other version."""
-        pairing = self._pairing
+    def _reads(self, claim: Claim, old: bool = False) -> Iterator[tuple[Place, bool]]:
+        """Yield what a claim reads, and whether it continues from one version to the other.
+
+        Left out are old variables that the migration converts, and after a full stop those of which
+        the claim needs only the present value.
+        """
+        pairing, programs = self._pairing, self._programs
         mixes = not pairing.stop or (isinstance(claim, checked.Property) and _has_memory(claim))
         for place in _places(claim):
-            if (pair := pairing.pairs.get(place)) is None:
-                continue  # of an object
-            variable = pair.old if old else pair.new
-            converted = old and not pair.alike and place in self._programs.read["upgrade"]
-            if variable is None or variable.kind == "const" or converted:
+            pair = pairing.pairs.get(place)  # an object's variables have none
+            if pair is None or (variable := pair.old if old else pair.new) is None:
+                continue
+            if old and not pair.alike and place in programs.read["upgrade"]:
                 continue
             if variable.kind == "ghost":
-                if not pair.kept or place in self._programs.assigned["upgrade"]:
-                    yield place[1]
-            elif mixes and not pair.alike:
-                yield place[1]
-        continued = {event.name for event in events_of(pairing.new)} & {
-            new.name for (_, role, _), new in pairing.from_old.signatures.items() if not role
+                yield place, pair.kept and place not in programs.assigned["upgrade"]
+            elif mixes and variable.kind != "const":
+                yield place, pair.alike
+        continued = {
+            one.name for (_, role, _), one in pairing.from_old.signatures.items() if not role
         }
         for part in checked.walk(claim):
-            if isinstance(part, _Event) and part.name not in continued:
-                yield part.name
+            if isinstance(part, _Event):
+                yield ("", part.name), part.name in continued
 
     def notes(self) -> Iterator[str]:
         """Say which claims end with the old version, and which see only migrated values."""
