@@ -268,6 +268,7 @@ class _Proof:
                     return self._refuted(answer)
         if time_left() <= 0:
             raise OutOfTime
+        self._notes.append("An `upgrade invariant` in the new spec can supply a missing lemma.")
         return self.unknown("no inductive invariant and no counterexample was found")
 
     def _completed(

@@ -101,7 +101,7 @@ class Checked:
     @property
     def status(self) -> Status | UpgradeStatus:
         """The verdict on the whole."""
-        if self.new.status != "nothing claimed" and EXIT_CODES[self.new.status]:
+        if not self.old:
             return self.new.status
         if self.safe:
             word: UpgradeStatus = (

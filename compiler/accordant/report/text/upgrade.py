@@ -78,7 +78,7 @@ def advice(data: Data) -> Iterator[str]:
         yield "If state was renamed or reshaped, migrate it with `on upgrade:`."
         yield "If the execution shows a bug of the old version, no proof can exist."
     else:
-        yield "An `upgrade invariant` in the new spec can supply a missing lemma."
+        yield f"After a change, or with a larger --timeout: accordant verify {upgrade['arguments']}"
     yield "To deploy without a proof, which checks the stored state and is logged:"
     yield f"  accordant build {upgrade['arguments']} --unproved"
     yield "  accordant cluster upgrade MODULE --unproved-upgrade"
