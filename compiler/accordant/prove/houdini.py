@@ -7,7 +7,7 @@ repeated (Cormac Flanagan and K. Rustan M. Leino, Houdini, an Annotation Assista
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Callable, Sequence, Set
 from dataclasses import dataclass, replace
 
 from accordant.deadline import OutOfTime, time_left
@@ -51,24 +51,49 @@ class Houdini:
         self._axioms = usable(model, prove_facts(model, options.cache))
         self._work = work_of(model, self._axioms)
         self._dropped: set[str] = set()
+        self._answers = [Answer(task, NOT_ASKED, (), 0.0) for task in self._work.tasks]
 
-    @property
-    def generated(self) -> frozenset[str]:
-        """The properties that the encoding adds, which are true of every state of the model."""
-        declared = {p.name for p in self._model.properties}
-        return frozenset(p.name for p in self._work.properties) - declared
+    def run(
+        self, others: Sequence[tuple[Model, Callable[[str], bool]]] = (), *, finish: bool = False
+    ) -> Filtered:
+        """Filter the candidates.
 
-    def run(self, *, assumed: Set[str] = frozenset(), finish: bool = False) -> Filtered:
-        """Filter the candidates. The caller vouches for the properties that are `assumed`.
+        The `others` have further actions of the same system, and no initial states of their own.
+        They have its properties by name, simplified for the states in which those actions apply.
+        Each says which of them are its goals; every action needs every goal in one of them.
 
         It ends at the first failure of a required claim. With `finish` it continues as if that
         claim held, so that the candidates are of use to a search for further lemmas.
         """
-        tasks = (task for task in self._work.tasks if task.obligation.name not in assumed)
-        answers = [Answer(task, NOT_ASKED, (), 0.0) for task in tasks]
         failed: dict[str, Obligation] = {}
+        parts, before = [self], -1
+        while before != len(self._dropped) and (finish or not failed):
+            before = len(self._dropped)
+            for index in range(1 + len(others)):
+                if failed and not finish:
+                    break
+                if index == len(parts):
+                    parts.append(self._part(*others[index - 1]))
+                parts[index]._filter(failed, finish)
+        count = sum(len(part._answers) for part in parts)
+        return Filtered(self._candidates - self._dropped, tuple(failed.values()), count)
+
+    def _part(self, model: Model, is_goal: Callable[[str], bool]) -> Houdini:
+        part = Houdini(model, self._candidates, self._options, self._progress)
+        part._dropped = self._dropped
+        part._answers = [
+            answer
+            for answer in part._answers
+            if answer.obligation.kind == "assertion"
+            or (answer.obligation.kind == "preserved" and is_goal(answer.obligation.name))
+        ]
+        return part
+
+    def _filter(self, failed: dict[str, Obligation], finish: bool) -> None:
+        """Solve until each obligation is dropped, has `failed`, or follows from what is left."""
+        answers = self._answers
         while finish or not failed:
-            answers = [a for a in answers if a.obligation.name not in self._dropped]
+            answers[:] = [a for a in answers if a.obligation.name not in self._dropped]
             due = [
                 i
                 for i, answer in enumerate(answers)
@@ -87,7 +112,6 @@ class Houdini:
                     self._dropped.add(obligation.name)
                 else:
                     failed[obligation.name] = obligation
-        return Filtered(self._candidates - self._dropped, tuple(failed.values()), len(answers))
 
     def excludes(self, names: Set[str]) -> bool:
         """Whether the properties show that one of these actions is never enabled."""

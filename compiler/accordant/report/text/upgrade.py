@@ -63,8 +63,8 @@ def remarks(data: Data) -> Iterator[str]:
     if upgrade["stop"]["status"] == "proved":
         first = upgrade["versions"][0]["file"]
         yield f"the proof covers clusters that began with {first}; repeat --from for older ones"
-    if data["linearizabilities"] or data["possibilities"] or data["eventualities"]:
-        yield "liveness and linearizability are checked for the new version alone"
+    if data["possibilities"] or data["eventualities"]:
+        yield "liveness is checked for the new version alone"
 
 
 def advice(data: Data) -> Iterator[str]:
@@ -78,7 +78,7 @@ def advice(data: Data) -> Iterator[str]:
         yield "If state was renamed or reshaped, migrate it with `on upgrade:`."
         yield "If the execution shows a bug of the old version, no proof can exist."
     else:
-        yield "An `upgrade invariant` in the new spec can supply a missing lemma."
+        yield f"After a change, or with a larger --timeout: accordant verify {upgrade['arguments']}"
     yield "To deploy without a proof, which checks the stored state and is logged:"
     yield f"  accordant build {upgrade['arguments']} --unproved"
     yield "  accordant cluster upgrade MODULE --unproved-upgrade"
@@ -90,6 +90,8 @@ def conclusion(data: Data) -> str:
     """Return the verdict in a sentence, without its first word."""
     upgrade = data["upgrade"]
     text = f"{data['protocol']}, from {upgrade['versions'][-2]['file']}"
+    if upgrade["status"] != data["status"]:
+        text += f"; {upgrade['status']}"
     for mode in ("rolling", "rollback"):
         status = upgrade[mode]["status"]
         if status != "not checked" and (mode, status) != ("rolling", "proved"):
