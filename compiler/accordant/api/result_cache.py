@@ -14,6 +14,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from accordant.api.earlier_specs import earlier_specs
 from accordant.api.result import Views, Warnings, outcomes_of
 from accordant.api.verdicts import Settings, VerifyResult
 from accordant.cache.keys import program_key
@@ -106,7 +107,7 @@ def _content(path: Path) -> bytes | None:
 def _inputs(settings: Settings, path: Path, content: bytes | None) -> list[str]:
     """Return the texts of the imports and earlier versions that a result depends on."""
     texts = _imports(path, content)
-    for earlier in settings.previous:
+    for earlier in earlier_specs(settings, path, content):
         old = _content(earlier)
         texts += [repr(old), *_imports(earlier, old)]
     return texts

@@ -11,6 +11,7 @@ from pathlib import Path
 from accordant import library
 from accordant.api import calls
 from accordant.api.calls import Callback, PathLike
+from accordant.api.earlier_specs import checks_upgrade
 from accordant.api.result_cache import ResultCache
 from accordant.api.verdicts import Mode, Settings, VerifyResult, previous_of, size_of
 from accordant.errors import UsageError
@@ -77,14 +78,14 @@ def verify_all(
     paths: Sequence[Path], settings: Settings, progress: Callback | None = None
 ) -> list[VerifyResult]:
     """Verify several specs. All are compiled before any is proved, so errors show at once."""
-    if settings.mode is not None and not settings.previous:
-        raise UsageError("--mode needs --from")
+    if settings.mode is not None and settings.only:
+        raise UsageError("--mode cannot be combined with --only")
     if settings.previous and (settings.only or settings.profile):
         raise UsageError("--from cannot be combined with --only or --profile")
     with calls.calling(progress, settings.cache) as call:
         stored = ResultCache(settings, paths)
         results = [result for path in paths if (result := stored.find(path)) is not None]
-        if len(results) < len(paths) and settings.previous:
+        if len(results) < len(paths) and checks_upgrade(settings, paths):
             from accordant.api.upgrades import verify_upgrades
 
             return verify_upgrades(paths, settings, stored, call)

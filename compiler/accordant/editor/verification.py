@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import re
 import signal
 import sys
 import tempfile
@@ -41,7 +42,8 @@ async def verify(
     with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as folder:
         place = Path(folder) / file
         place.parent.mkdir(parents=True, exist_ok=True)
-        place.write_bytes(content)
+        # The earlier versions are not in this folder, so the spec is verified alone.
+        place.write_bytes(re.sub(rb"(?m)^(?=upgrades\s+from\b)", b"# ", content))
         for path, text in (imports or {}).items():
             (place.parent / path).parent.mkdir(parents=True, exist_ok=True)
             (place.parent / path).write_text(text, "utf-8")
