@@ -7,6 +7,7 @@ from itertools import islice
 
 from msgspec.structs import replace
 
+from accordant.modelcheck.confirm import confirmed
 from accordant.report.text.plurals import plural
 from accordant.verdict import Finding, PropertyResult, Reachable, Report
 
@@ -36,7 +37,7 @@ def with_others(
                 kinds = plural(len(found) + 1, "kind")
                 message = f"only {kinds} of counterexample to {name} found"
                 findings.append(Finding("note", "one_way", name, message, result.property.span))
-            results.append(replace(result, others=found))
+            results.append(replace(result, others=tuple(confirmed(report.model, f) for f in found)))
         else:
             results.append(result)
     return replace(report, properties=tuple(results), findings=(*report.findings, *findings))

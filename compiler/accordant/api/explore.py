@@ -22,6 +22,7 @@ from accordant.errors import UsageError
 from accordant.finite.integers import needs_range
 from accordant.frontend import Compiled, compile_within
 from accordant.model.system import Model
+from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import Ending, Exploration, ExploreOptions
 from accordant.modelcheck.scope import Scope, length_names, sized_sorts
@@ -102,6 +103,7 @@ def explore(
             resume=resume,
         )
         found = _explored(one.model, options, workers, call)
+        confirmed(one.model, found.found)
         result = call.report(_result(one, found, sizes, operations))
         if folder is not None and found.found is not None:
             save(folder, one, [(found.found.name, found.found)], call.warn)

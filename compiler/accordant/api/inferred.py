@@ -26,6 +26,7 @@ from accordant.inference.printing.spec_names import spec_words
 from accordant.model.history import invariant_name
 from accordant.model.system import Model
 from accordant.modelcheck.background import Beside
+from accordant.modelcheck.confirm import confirm_step, confirmed
 from accordant.modelcheck.needs import counterexample_sizes
 from accordant.prove.linearizable import Tell, with_objects
 from accordant.prove.unfinished import report_in_time
@@ -257,6 +258,7 @@ def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: 
     else:
         obligation = Obligation("preserved", found.broken, step.action)
         after = apply(one.model, step.action, before, step.arguments)
+    confirm_step(one.model, before, step, after)
     stopped = ObligationResult(obligation, Refuted(Counterexample(before, step, after)), 0.0)
     others = (r for r in report.obligations if _about(r) != _about(stopped))
     return structs.replace(report, obligations=(stopped, *others))
@@ -322,7 +324,7 @@ def _with_answers(report: Report, answers: Mapping[str, Reachable | NotReached])
         structs.replace(
             result,
             status="refuted" if isinstance(answer, Reachable) else result.status,
-            execution=answer,
+            execution=confirmed(report.model, answer),
         )
         if result.status == "unknown" and answer is not None
         else result

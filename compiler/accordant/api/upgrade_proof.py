@@ -23,6 +23,7 @@ from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
 from accordant.modelcheck.background import Beside
+from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.search import Search
 from accordant.prove.facts import contradictory, prove_facts
@@ -169,7 +170,7 @@ class _Proof:
                     return self._proved(_with(known))
         real = exact(_only(composed.model, self._required), self._stops)
         if (found := self._glance(real)) is not None:
-            return self._refuted(found)
+            return self._refuted(confirmed(real, found))
         starts: dict[_Lost, Filtered] = {}
         for lost in losses:
             starts[lost] = self._filter(composed.lemmas, lost, finish=True)
@@ -265,7 +266,7 @@ class _Proof:
                 search.wait(min(0.2, until.remaining))
             for answer in search.answers.values():
                 if isinstance(answer, Reachable):
-                    return self._refuted(answer)
+                    return self._refuted(confirmed(real, answer))
         if time_left() <= 0:
             raise OutOfTime
         self._notes.append("An `upgrade invariant` in the new spec can supply a missing lemma.")

@@ -41,6 +41,11 @@ def confirmed(model: Model, verdict: _Verdict) -> _Verdict:
         return verdict
     states, steps = verdict.trace.states, verdict.trace.steps
     confirm_initial(model, states[0])
+    actions = {action.name: action for action in model.actions}
+    steps = tuple(  # a search may have used a smaller model; a lasso has steps that only use timers
+        replace(s, action=actions.get(s.action.name) or replace(s.action, updates=()))
+        for s in steps
+    )
     for before, step, after in zip(states, steps, states[1:], strict=False):
         confirm_step(model, before, step, after)
     for claim in model.properties:

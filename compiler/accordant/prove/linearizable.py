@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
 from accordant.model.system import Linearizability, Model
+from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
 from accordant.prove.options import VerifyOptions
 from accordant.prove.unfinished import Progress
@@ -148,6 +149,7 @@ def _searched(model: Model, marks: PropertyResult, seconds: float) -> PropertyRe
     with suppress(OutOfTime):
         search = Search(model.with_marks)
         found = limited(None, lambda: search.find_violation(marks.property.name, seconds))
+        confirmed(search.model, found)
         status = "refuted" if isinstance(found, Reachable) else marks.status
         return replace(marks, status=status, execution=found)
     return marks

@@ -26,6 +26,7 @@ from accordant.finite.integers import has_computed_values, has_integers
 from accordant.model.membership import at_shared_sets
 from accordant.model.system import Axiom, Model, Property
 from accordant.model.term import conjunction, subterms
+from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
 from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import assumptions, work_of
@@ -184,6 +185,7 @@ class _Verification:
                 self.progress(0, 1, f"checking scenario {scenario.name}")
                 seconds = min(self.options.search_seconds, self.left)
                 found.append(decide(self.model, scenario, seconds))
+                confirmed(self.model, found[-1].verdict)
         return tuple(found)
 
     def _shown(self) -> frozenset[str]:
@@ -582,6 +584,7 @@ class _Verification:
                 if name in asked:
                     refuted = any(result.status == "refuted" for result in found)
                     execution = self._execution(property_, name in failing, refuted)
+                    confirmed(self.model, execution)
                 result = PropertyResult(
                     property_,
                     "refuted" if isinstance(execution, Reachable) else "unknown",
@@ -605,6 +608,8 @@ class _Verification:
             seconds = min(_POSSIBLE_SHARE * self.options.search_seconds, self.left)
             limits = self.options.liveness_states, dict(self.options.sizes)
             result = decide(self.model, possibility, seconds, self.options.cache, *limits)
+            confirmed(self.model, result.verdict)
+            confirmed(self.model, result.with_loss)
             self.tell(result)
             yield result
 
@@ -619,6 +624,7 @@ class _Verification:
             seconds = min(_POSSIBLE_SHARE * self.options.search_seconds, self.left)
             limits = self.options.liveness_states, dict(self.options.sizes)
             result = decide(self.model, eventuality, seconds, self.options.cache, *limits)
+            confirmed(self.model, result.verdict)
             self.tell(result)
             yield result
 

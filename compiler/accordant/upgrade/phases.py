@@ -103,7 +103,7 @@ def _named_as(version: Version, model: Model) -> Model:
             return part
         if id(part) not in done:
             fields = {name: visit(getattr(part, name)) for name in part.__struct_fields__}
-            if isinstance(part, Symbol) and part.mutable:
+            if isinstance(part, Symbol):
                 fields["name"] = re.sub(r"\w+", lambda word: swaps.get(word[0], word[0]), part.name)
             done[id(part)] = replace(part, **fields)
         return done[id(part)]

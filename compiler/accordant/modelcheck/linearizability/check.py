@@ -28,6 +28,7 @@ from accordant.model.system import GivenStep, Linearizability, Model, Requested,
 from accordant.model.term import symbols_of
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.cone_of_influence import relevant
+from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
 from accordant.modelcheck.linearizability.slots import (
@@ -117,7 +118,7 @@ def decide_scenario(
     derived = with_slots(_alone(model), claim, max(given, OPERATIONS))
     result = scenarios.decide(derived, scenario, seconds)
     if isinstance(result.verdict, Reachable):
-        return replace(result, verdict=_of(model, result.verdict))
+        return replace(result, verdict=_of(model, confirmed(derived, result.verdict)))
     return result
 
 
@@ -210,8 +211,11 @@ def _confirmed(model: Model, claim: Linearizability, suspect: Reachable) -> Reac
     count = max(1, len(history_of(model, claim, suspect.trace).calls))
     if count > MOST_OPERATIONS:
         return None
-    found = _violation(with_slots(_alone(model), claim, count), claim.name, suspect.trace)
-    return None if found is None else suspect
+    derived = with_slots(_alone(model), claim, count)
+    if (found := _violation(derived, claim.name, suspect.trace)) is None:
+        return None
+    confirmed(derived, Reachable(claim.name, found))
+    return suspect
 
 
 @dataclass(frozen=True, slots=True)
@@ -255,7 +259,7 @@ class _Survey:
             self._answered = False
             outcome = self._instance(derived, scope, count, larger, last)
             if isinstance(outcome, Reachable):
-                return retimed(timed, outcome)
+                return confirmed(timed, retimed(timed, outcome))
             if not outcome.complete:
                 large.append((scope, count))
                 skipped.append(Skipped(self.stage, outcome.reason, outcome.states))
@@ -276,7 +280,7 @@ class _Survey:
             with suppress(OutOfTime):
                 found = Search(derived).find_violation(None, self._deadline.remaining / 2)
                 if isinstance(found, Reachable):
-                    return found
+                    return confirmed(derived, found)
         return Unknown(reason or "no operation is answered in a completely checked instance", more)
 
     def _instance(

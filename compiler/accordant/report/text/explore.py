@@ -35,9 +35,9 @@ def exploration_lines(
         objects = " and on ".join(claim.object for claim in model.linearizabilities)
         yield f"  Executions have at most {plural(operations, 'operation')} on {objects}."
     if any(TICKS in dict(instance.scope.sizes) for instance in found.visited):
-        yield "  The reference evaluator runs the search, with selected amounts of time."
+        yield "  Python runs the search, with selected amounts of time."
     elif found.without is not None:
-        yield f"  slow: {found.without}, so the reference evaluator runs the search."
+        yield f"  slow: {found.without}, so Python runs the search."
         yield "  With a C compiler it is 1,000 times faster: `pip install ziglang`."
     for instance in found.visited:
         yield f"  {_instance(model, instance)}"
