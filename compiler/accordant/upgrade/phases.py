@@ -2,8 +2,8 @@
 
 Every action is in a phase, and has to preserve every property there. An action that needs the stop
 to have happened, or not, is simplified with that knowledge, and so are the properties. After the
-stop the formulas are then mostly the new version's own, and the cache has their proofs. Where they
-differ in anything, such as a field or a sender of a message, they are other formulas.
+stop the formulas are then mostly the new version's own, so the cache has unsat cores to try first.
+Where they differ in anything, such as a field or a sender of a message, they are other formulas.
 
 Before the stop, the old invariants and the assertions get the old version's own formulas too: their
 steps lose the guard that the node is old, which only adds steps, and the symbols are renamed one to
@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias, TypeVar, cast
+from typing import Any, TypeAlias, TypeVar, cast, get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -125,6 +125,6 @@ def _given(part: _T, known: Mapping[Symbol, Term]) -> _T:
         found = replace(
             part, **{n: _given(getattr(part, n), known) for n in part.__struct_fields__}
         )
-    elif isinstance(part, Term):
-        found = transform(part, lambda atom: known.get(atom.symbol, atom))
+    elif isinstance(part, get_args(Term)):
+        found = transform(found, lambda atom: known.get(atom.symbol, atom))
     return cast(_T, found)
