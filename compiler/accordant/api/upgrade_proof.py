@@ -134,7 +134,7 @@ class _Proof:
         self._progress(0, 1, f"checking linearizability of {claim.name}")
         seconds = min(_OBJECT_SHARE * options.search_seconds, time_left())
         found = linearizability.decide(
-            model, claim, seconds, options.liveness_states, options.cache
+            model, claim, seconds, options.liveness_states, options.cache, None, dict(options.sizes)
         )
         if isinstance(found, Reachable):
             return self._refuted(found)

@@ -26,6 +26,7 @@ from accordant.api.proof import (
 )
 from accordant.api.result import EXIT_CODES, Views, Warnings
 from accordant.api.result_cache import ResultCache
+from accordant.api.sizes import checked_sizes, sized_for
 from accordant.api.upgrade_plan import Plan, plan_of
 from accordant.api.upgrade_proof import Attempt, attempt
 from accordant.api.verdicts import MODES, Mode, Settings, UpgradeStatus, VerifyResult
@@ -116,13 +117,15 @@ def verify_upgrades(
     paths: Sequence[Path], settings: Settings, stored: ResultCache, call: Call
 ) -> list[VerifyResult]:
     """Verify some specs, each with the upgrade that the options or the spec itself names."""
-    plans = [plan_of(compile_within(path, settings.timeout), settings) for path in paths]
-    results = []
-    for path, plan in zip(paths, plans, strict=True):
+    compiled = [compile_within(path, settings.timeout) for path in paths]
+    plans = [plan_of(one, settings) for one in compiled]
+    results, models = [], [one.model for one in compiled]
+    for path, plan, model in zip(paths, plans, models, strict=True):
+        own = sized_for(model, settings, models)
         if plan is None:
-            results += prove_all([path], settings, stored, call)
+            results += prove_all([path], own, stored, call)
         else:
-            results.append(_verify(plan, settings, stored, call))
+            results.append(_verify(plan, own, stored, call))
     return results
 
 
@@ -181,8 +184,10 @@ def check_upgrade(
     start, first = time.monotonic(), first or partial(prove, plan.new, search=search)
     with _with_cache(settings) as cached, interruptible(give_up=None), budget(settings.timeout):
         checked = Checked(plan, first(cached, pool, call))
-        if checked.new.status == "nothing claimed" or not EXIT_CODES[checked.new.status]:
-            _check(checked, cached, replace(options_of(cached, pool), instances=False), call)
+        status, sizes = checked.new.status, checked_sizes(plan.new.model, settings)
+        if status == "nothing claimed" or not EXIT_CODES[status] or checked.new.open_claims:
+            options = replace(options_of(cached, pool), instances=False, sizes=sizes)
+            _check(checked, cached, options, call)
     checked.seconds = time.monotonic() - start
     return checked
 
@@ -201,7 +206,7 @@ def _check(checked: Checked, settings: Settings, options: VerifyOptions, call: C
     plan, seconds = checked.plan, infer_seconds(settings)
     for index, one in enumerate(plan.old):
         marked = any(claim.marks for claim in one.model.linearizabilities)  # lemmas may need them
-        alone = replace(options, objects=marked, vacuity=False)
+        alone = replace(options, objects=marked, vacuity=False, sizes=())
         checked.old.append(verify_with_found(one, alone, call.advance, seconds))
         if (execution := _forbidden(checked.old[-1], checked.new)) is not None:
             checked.unsafe = index, execution
