@@ -5,9 +5,7 @@ core only say where to look, and are hints otherwise. The proof counts only if i
 the present question: a digest of all the data that the prover was given, and of the program.
 `keys.key_of` goes through whole structures, so nothing has to list what an answer depends on.
 
-Of the properties before the step, the seal has only those of the core. That is sound, since
-formulas that contradict each other still do with any others beside them. So a changed invariant
-proves again only what it is the goal of, and what depends on it. Only proofs are stored.
+`prove/seals.py` says what a seal leaves out, and why. Only proofs are stored.
 """
 
 from __future__ import annotations

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import platform
 import sys
+from collections.abc import Iterable
 from functools import cache
 from hashlib import sha256
 from importlib.util import find_spec
@@ -26,41 +27,57 @@ def key_of(*parts: object) -> str:
 
 
 class Keys:
-    """Computes `key_of` for many immutable structures that share parts."""
+    """Computes `key_of` for many immutable structures that share parts.
 
-    def __init__(self) -> None:
+    It also finds the values of the class `noted` in them, wherever they stand.
+    """
+
+    def __init__(self, noted: type | None = None) -> None:
         from accordant.diagnostics import Span
 
-        self._span = Span
+        self._span, self._noted = Span, noted
+        self._bits: dict[object, int] = {}  # for each noted value
         # By identity: terms share subterms, and `==` skips some fields. Each value is kept alive.
-        self._known: dict[int, tuple[bytes, object]] = {}
+        self._known: dict[int, tuple[bytes, int, object]] = {}
 
     def of(self, *parts: object) -> str:
         """Return the key."""
-        return self._digest(parts).hex()
+        return self._visit(parts)[0].hex()
 
-    def _digest(self, value: object) -> bytes:
+    def noted_in(self, *parts: object) -> set[object]:
+        """Return the noted values that are anywhere in `parts`."""
+        bits = self._visit(parts)[1]
+        return {value for value, bit in self._bits.items() if bits & bit}
+
+    def _visit(self, value: object) -> tuple[bytes, int, object]:
         if known := self._known.get(id(value)):
-            return known[0]
-        kind, digest = type(value), self._digest
+            return known
+        kind, bits = type(value), 0
         fields = getattr(kind, "__struct_fields__", getattr(kind, "__dataclass_fields__", None))
+        inner: Iterable[object] = ()
+        digests = [f"{kind.__name__} ".encode()]
         if kind is self._span:
-            content = b""
+            pass
         elif fields is not None:
-            content = b"".join([digest(getattr(value, name)) for name in fields])
+            inner = [getattr(value, name) for name in fields]
         elif isinstance(value, (tuple, list)):
-            content = b"".join([digest(item) for item in value])
+            inner = value
         elif value is None or isinstance(value, (str, bytes, int, float)):
-            content = (hex(value) if isinstance(value, int) else ascii(value)).encode()
+            digests.append((hex(value) if isinstance(value, int) else ascii(value)).encode())
         elif isinstance(value, (set, frozenset)):
-            content = b"".join(sorted(map(digest, value)))
+            inner = sorted(value, key=lambda item: self._visit(item)[0])
         elif isinstance(value, dict):
-            content = b"".join([digest(k) + digest(v) for k, v in value.items()])
+            inner = value.items()
         else:
             raise TypeError(f"a cache key cannot contain a {kind.__name__}")
-        found = sha256(f"{kind.__name__} ".encode() + content).digest()
-        self._known[id(value)] = found, value
-        return found
+        for part in inner:
+            digest, own, _ = self._visit(part)
+            digests.append(digest)
+            bits |= own
+        if kind is self._noted:
+            bits |= self._bits.setdefault(value, 1 << len(self._bits))
+        known = self._known[id(value)] = sha256(b"".join(digests)).digest(), bits, value
+        return known
 
 
 def platform_name() -> str:

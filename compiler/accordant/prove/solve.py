@@ -15,16 +15,15 @@ import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import closing
-from dataclasses import dataclass, replace
-from functools import partial
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeAlias, Union
 
 from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Crew, Job, Lost, Piece
 
-from accordant.cache import Cache, Seal
-from accordant.cache.keys import Keys
+from accordant.cache import Cache
 from accordant.prove.obligations import Obligations, Task, total_digest
+from accordant.prove.seals import Seals
 from accordant.prove.theory import Theory
 from accordant.verdict import Obligation, Proved, Unknown
 
@@ -108,7 +107,7 @@ def solve(
     axioms = frozenset(axiom.digest for axiom in work.axioms)
     properties = frozenset(property_.digest for property_ in work.properties)
     total = frozenset(total_digest(symbol) for symbol in work.total)
-    seal = _seals(work)
+    seal = Seals(Theory.of(work)).of
 
     def record(index: int, answer: Answer) -> None:
         answers[index] = answer
@@ -147,22 +146,6 @@ def solve(
         if index not in answers:
             answers[index] = Answer(work.tasks[index], NOT_ASKED, (), 0.0)
     return [answers[index] for index in range(len(work.tasks))]
-
-
-def _seals(work: Obligations) -> Callable[[Task], Seal]:
-    """Return the seals of proofs. A prover sees a `Theory` and a `Task`, and nothing else.
-
-    All of these counts, except the properties outside the core, hints, and names for reports.
-    """
-    keys, theory = Keys(), Theory.of(work)
-    common = replace(theory, properties=(), hints=())
-    unnamed = Obligation("assertion", "", None)
-
-    def seal(task: Task, core: frozenset[str]) -> str:
-        used = {keys.of(replace(p, name="")) for p in theory.properties if p.digest in core}
-        return keys.of(common, replace(task, obligation=unnamed, given=()), used)
-
-    return lambda task: partial(seal, task)
 
 
 def _names(work: Obligations) -> dict[str, str]:

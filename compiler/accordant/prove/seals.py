@@ -1,0 +1,53 @@
+"""The key under which a proof may be reused: all of the prover's input that the proof can reach.
+
+A prover sees a `Theory` and a `Task`, and nothing else. Both are digested whole, so a new field
+counts without an edit here. Three things are left out, so that an edit repeats few proofs:
+
+- Hypotheses outside the core. Formulas that contradict each other still do with others beside them.
+- The sorts that nothing in the task and the core leads to, through any field of any symbol or
+  declaration. Their laws have a model whatever the other sorts are, so they refute nothing. A
+  symbol that occurs is digested where it occurs.
+- Hints, and the names of obligations and hypotheses, which are for reports.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from accordant.cache import Seal
+from accordant.cache.keys import Keys
+from accordant.model.term import Sort
+from accordant.prove.obligations import Task
+from accordant.prove.theory import Theory
+from accordant.verdict import Obligation
+
+_UNNAMED = Obligation("assertion", "", None)
+
+
+class Seals:
+    """The seals of the proofs in one theory."""
+
+    def __init__(self, theory: Theory) -> None:
+        self._theory, self._keys = theory, Keys(noted=Sort)
+        self._hypotheses = [replace(h, name="") for h in (*theory.axioms, *theory.properties)]
+        self._rest = replace(
+            theory, axioms=(), properties=(), symbols=(), total=(), members={}, sorts=(), hints=()
+        )
+
+    def of(self, task: Task) -> Seal:
+        """Return what gives the seal of a task's proof from a core."""
+        return partial(self._seal, task)
+
+    def _seal(self, task: Task, core: frozenset[str]) -> str:
+        theory, keys = self._theory, self._keys
+        used = [h for h in self._hypotheses if h.digest in core]
+        symbols = task.symbols.union(*(h.symbols for h in used))
+        parts: list[object] = [replace(task, obligation=_UNNAMED, given=()), self._rest, *used]
+        parts += symbols.intersection(theory.total)
+        reached = set[object]()
+        while new := keys.noted_in(*parts) - reached:
+            reached |= new
+            parts += (declared for declared in theory.sorts if declared.sort in new)
+            parts += (members for sort, members in theory.members.items() if sort in new)
+        return keys.of(*sorted(set(map(keys.of, parts))))
