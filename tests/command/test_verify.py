@@ -115,7 +115,13 @@ def test_what_an_action_keeps_is_not_proved_to_hold() -> None:
             "as expected",
         ),
         ("\nsafety fine: forall n: Node: n = n\n", 0, "proved"),
-        ("\neventually stays: forall n: Node: n.went leads to n.went\n", 0, "as expected"),
+        ("\neventually stays: forall n: Node: n.went leads to n.went\n", 3, "unknown"),
+        (
+            "    on start: went := true\n    on recover: went := true\n"
+            "eventually e: forall n: Node: true leads to n.went\n",
+            0,
+            "as expected",
+        ),
         ("\npossible goes: forall n: Node: n.went\n", 0, "as expected"),
     ],
 )
@@ -128,7 +134,7 @@ def test_nothing_to_prove_is_not_proved(work: Path, more: str, code: int, status
     assert (result.code, report["status"]) == (code, status)
     noted = any(finding["kind"] == "nothing_claimed" for finding in report["findings"])
     assert noted == (status == "nothing claimed")
-    assert run("build", "nothing.accord").code == 0
+    assert run("build", "nothing.accord").code == (3 if status == "unknown" else 0)
     module = (work / "generated" / "nothing.py").read_text()
     assert f"PROVED: Final = {status == 'proved'}" in module
 
