@@ -15,27 +15,10 @@ from typing import Any
 
 from accordant_runtime.contract import Module, Write
 from accordant_runtime.storage.copying import Copy
+from accordant_runtime.storage.log import written as written
 from accordant_runtime.storage.store import LOG, Identity, SqliteStore, Store, notes_of
 
 StoreFactory = Callable[[Path, Module, Identity], Store]
-
-
-def written(log: Path) -> int:
-    """Return how many bytes of a write-ahead log count; those behind are of earlier rounds.
-
-    https://www.sqlite.org/fileformat2.html#walformat: a header of 32 bytes, and before each page
-    one of 24; the frames that count have the salt of the log.
-    """
-    with log.open("rb") as file:
-        header = file.read(32)
-        if len(header) < 32:
-            return 0
-        size, salt = int.from_bytes(header[8:12], "big"), header[16:24]
-        end = 32
-        while file.read(24)[8:16] == salt:
-            end += 24 + size
-            file.seek(end)
-        return end
 
 
 class Room:

@@ -28,13 +28,11 @@ from accordant_runtime.kv.succession import inherited, is_raft, newest
 from accordant_runtime.roster import reconfigurable
 from accordant_runtime.storage.acquaintances import Acquaintances, successor, write_notes
 from accordant_runtime.storage.copying import link_files, sync_files
-from accordant_runtime.storage.directory import StorageError
+from accordant_runtime.storage.directory import APPLICATION, StorageError
 from accordant_runtime.storage.store import DATABASE, SqliteStore, StoreFailure
 
 ASIDE: Final = "before-replace-"
 """What the names begin with of what a new disk has taken the place of."""
-_APPLICATION: Final = "application"
-"""The folder in a node's directory with the files of its application."""
 _BACKUP: Final = "restore a backup (`accordant cluster restore`)"
 
 
@@ -183,9 +181,9 @@ def _begin(
     shutil.rmtree(path, ignore_errors=True)
     with closing(SqliteStore(path, module, identity(module, config, id))) as store:
         store.commit(log, incarnation=1)  # so its first start is one after a crash
-    if (source / _APPLICATION).exists():
-        (path / _APPLICATION).mkdir()
-        link_files(source / _APPLICATION, path / _APPLICATION, ())
+    if (source / APPLICATION).exists():
+        (path / APPLICATION).mkdir()
+        link_files(source / APPLICATION, path / APPLICATION, ())
 
 
 def _without(names: Mapping[NodeId, str], id: NodeId) -> dict[NodeId, Any]:

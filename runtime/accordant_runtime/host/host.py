@@ -70,7 +70,7 @@ from accordant_runtime.large import LARGE, large_parts
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
 from accordant_runtime.storage.count import CountFile, read_count
-from accordant_runtime.storage.directory import StorageError, is_full
+from accordant_runtime.storage.directory import APPLICATION, StorageError, is_full
 from accordant_runtime.storage.store import Identity, OtherVersion, SqliteStore, Store, notes_of
 from accordant_runtime.wire.frames import FrameError
 from accordant_runtime.wire.hello import NEWEST, Hello
@@ -574,7 +574,7 @@ class Host:
     @property
     def directory(self) -> Path:
         """Where the application may have files."""
-        return self._data / "application"
+        return self._data / APPLICATION
 
     @property
     def clients_address(self) -> str | None:

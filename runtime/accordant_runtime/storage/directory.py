@@ -6,7 +6,8 @@ import fcntl
 import os
 import sqlite3
 from contextlib import suppress
-from errno import EDQUOT, ENOSPC
+from errno import EDQUOT, EINVAL, ENOSPC
+from itertools import takewhile
 from pathlib import Path
 from typing import Final
 
@@ -17,6 +18,8 @@ from accordant_common.files import sync_directory as sync_directory
 from accordant_common.files import write_all as write_all
 
 LOCK: Final = "lock"
+APPLICATION: Final = "application"
+"""The folder in a node's directory with the files of its application."""
 
 
 class StorageError(AccordantError):
@@ -60,6 +63,34 @@ class DirectoryLock:
         if self._file >= 0:
             os.close(self._file)
             self._file = -1
+
+
+def sync_data(directory: Path) -> None:
+    """Make a node's files durable, with their names and the path to them; raises `OSError`.
+
+    A process may have died between a rename and its sync, and `cp` syncs nothing.
+    """
+    for path in (*directory.iterdir(), *(directory / APPLICATION).rglob("*"), directory):
+        if path.is_file() or path.is_dir():
+            _sync_path(path)
+    real = directory.resolve()
+    device = real.stat().st_dev
+    for parent in takewhile(lambda path: path.stat().st_dev == device, real.parents):
+        _sync_path(parent)
+
+
+def _sync_path(path: Path) -> None:
+    try:
+        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    except (PermissionError, FileNotFoundError):  # then the node recovers nothing from it
+        return
+    try:
+        sync(descriptor)
+    except OSError as error:
+        if error.errno != EINVAL:  # which says that the file system cannot sync such a file
+            raise
+    finally:
+        os.close(descriptor)
 
 
 def unusable(path: Path, error: OSError) -> str:

@@ -30,19 +30,19 @@ Large values can be written ahead, to files of their own (`storage/files.py`): t
 commit has only references to write, and takes no longer than any other.
 
 A write that fails is never tried again: after a failed sync nobody knows what is on the disk. The
-store is done for then, and so is the node.
+store is done for then, and so is the node. The next process may read what that one wrote and never
+synced, so opening a store first makes its whole directory durable (`storage/log.py`).
 """
 
 from __future__ import annotations
 
 import errno
-import os
 import shutil
 import sqlite3
 import struct
 import zlib
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Iterable, Mapping
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -54,20 +54,27 @@ from accordant_common.files import sync_directory
 from accordant_runtime.contract import Module, Write, legacy_hash
 from accordant_runtime.storage.copying import Copy, link_files, remove_copies
 from accordant_runtime.storage.count import CountFile, read_count
-from accordant_runtime.storage.directory import LOCK, DirectoryLock, StorageError
+from accordant_runtime.storage.directory import LOCK, DirectoryLock, StorageError, sync_data
 from accordant_runtime.storage.files import Place, ValueFiles
+from accordant_runtime.storage.log import DATABASE as DATABASE
+from accordant_runtime.storage.log import KEPT as KEPT
+from accordant_runtime.storage.log import LOG as LOG
+from accordant_runtime.storage.log import (
+    ROOM,
+    file_size,
+    keep_room,
+    kept_log,
+    link_log,
+    make_room,
+    settle_log,
+)
 from accordant_runtime.storage.values import StoredValueError, ValueCodec
 from accordant_runtime.storage.voids import Voids
 from accordant_runtime.versions import other_versions, upgrade_from
 
 FORMAT: Final = 3
-DATABASE: Final = "state.sqlite"
-LOG: Final = f"{DATABASE}-wal"
-"""SQLite's write-ahead log."""
 INDEX: Final = f"{DATABASE}-shm"
 """SQLite's index of the log, which it makes anew when it is missing."""
-KEPT: Final = f"{LOG}.kept"
-"""A second name of the log, for as long as SQLite may delete the first."""
 COMMITS: Final = "commits"
 
 NOTES: Final = ""
@@ -92,12 +99,8 @@ CREATE TABLE durable (
     written INTEGER NOT NULL, checksum INTEGER NOT NULL, total INTEGER NOT NULL
 );
 """
-_ROOM: Final = 4_300_000
-"""Bytes: somewhat more than the log has when SQLite begins it anew, after 1000 pages."""
-BEGINNING: Final = 2 * _ROOM
+BEGINNING: Final = 2 * ROOM
 """Bytes that a directory is to find when it is begun: for its log, and as much for its data."""
-_HEADER: Final = 32
-"""Bytes at the beginning of a log without which SQLite takes nothing of it."""
 _WRITE: Final = "INSERT OR REPLACE INTO durable VALUES (?, ?, ?, ?, ?, ?, ?)"
 _DELETE: Final = "DELETE FROM durable WHERE number = ?"
 _Row: TypeAlias = tuple[int, str, bytes, bytes, int, int, int]
@@ -248,7 +251,8 @@ class SqliteStore:
 
     def _open(self, identity: Identity) -> None:
         path = self.directory / DATABASE
-        new = not path.exists()
+        settle_log(self.directory)
+        sync_data(self.directory)
         begun = self._check(identity)
         if identity.must_exist and not begun:
             raise MissingData(f"{self.directory} holds no data")
@@ -273,12 +277,10 @@ class SqliteStore:
             self._cursor.execute("COMMIT")
         if not begun:
             self._create(identity)
-            if new:
-                sync_directory(self.directory)
-                sync_directory(self.directory.parent)
+            sync_directory(self.directory)
         self.files.clean()
         remove_copies(self.directory)
-        self._make_room()
+        make_room(self.directory)
         self._count = CountFile(self.directory / COMMITS)
 
     def _check(self, identity: Identity) -> bool:
@@ -289,9 +291,8 @@ class SqliteStore:
         what can be read of the log, and deletes the rest. So where there is a log, the database is
         opened for reading only; it is opened for writing when all is well.
         """
-        _restore_log(self.directory)
         path, index = self.directory / DATABASE, self.directory / INDEX
-        size, logged, indexed = _size(path), _size(self.directory / LOG), index.exists()
+        size, logged, indexed = file_size(path), file_size(self.directory / LOG), index.exists()
         counted, begun = read_count(self.directory / COMMITS), False
         if size:
             try:
@@ -302,7 +303,7 @@ class SqliteStore:
                     raise
                 # The disk is full, and the node has to start even so. Who is alone for certain
                 # needs no index; but then SQLite deletes a log that is damaged from its beginning.
-                with _kept(self.directory):
+                with kept_log(self.directory):
                     begun = self._opened("mode=ro&vfs=unix-none", identity)
             finally:
                 if not indexed:
@@ -331,18 +332,6 @@ class SqliteStore:
             # What is no text is damaged, and its checksum says so.
             connection.text_factory = partial(str, encoding="utf-8", errors="replace")
             return self._read(cursor, identity)
-
-    def _make_room(self) -> None:
-        """Let the log have its full size now: a file that grows costs a sync twice the time.
-
-        It keeps that, also when the store is closed; a copy may have none. SQLite takes nothing of
-        what stands behind its last commit.
-        """
-        log = self.directory / LOG
-        missing = _ROOM - _size(log)
-        if missing > 0:
-            with log.open("ab") as file:
-                file.write(bytes(missing))
 
     def _create(self, identity: Identity) -> None:
         self._cursor.execute("BEGIN IMMEDIATE")
@@ -555,11 +544,11 @@ class SqliteStore:
         if self._copy is not None:
             self._copy.close()
         if self._connection is not None:
-            _link_log(self.directory)
+            link_log(self.directory)
             with suppress(sqlite3.Error):  # whatever it is, what was committed is durable
                 self._cursor.close()  # or the file stays locked after a commit that has failed
                 self._connection.close()
-            _keep_room(self.directory)
+            keep_room(self.directory)
             self._connection = None
         if self._count is not None:
             self._count.close()
@@ -629,55 +618,6 @@ def _full(directory: Path) -> str:
         f"the disk of {directory} is full. No data is lost: free {BEGINNING // 1_000_000} MB "
         "there, and restart the node"
     )
-
-
-def _size(path: Path) -> int:
-    """Return how many bytes a file has; 0 if there is none."""
-    return path.stat().st_size if path.exists() else 0
-
-
-@contextmanager
-def _kept(directory: Path) -> Iterator[None]:
-    """Have the log afterwards even if SQLite deletes it; a second name needs no room.
-
-    Some file systems have none. There the log goes if nothing of it can be read.
-    """
-    _link_log(directory)
-    try:
-        yield
-    finally:
-        _restore_log(directory)
-
-
-def _link_log(directory: Path) -> None:
-    with suppress(OSError):
-        os.link(directory / LOG, directory / KEPT)
-
-
-def _keep_room(directory: Path) -> None:
-    """Have an empty log of the same size in the place of one that SQLite has deleted at the end.
-
-    So a node that was stopped can start again though the disk is full meanwhile.
-    """
-    kept, log = directory / KEPT, directory / LOG
-    with suppress(OSError):
-        # Where it is there, SQLite could not move all of it into the database.
-        if log.exists() or _size(kept) < _ROOM:
-            kept.unlink(missing_ok=True)
-        else:
-            with kept.open("r+b") as file:
-                file.write(bytes(_HEADER))
-                file.truncate(_ROOM)  # a large transaction may have filled the disk with it
-            kept.replace(log)
-
-
-def _restore_log(directory: Path) -> None:
-    """Give the log its name back, if a second one is there."""
-    kept = directory / KEPT
-    if kept.exists():
-        kept.replace(directory / LOG)
-        # Where both are names of one file, renaming does nothing.
-        kept.unlink(missing_ok=True)
 
 
 def _digest(facts: dict[str, str]) -> str:
