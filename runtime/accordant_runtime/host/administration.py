@@ -76,6 +76,7 @@ class Administration:
         self._entries: dict[NodeId, Entry] = {}
         self._fixed: Mapping[str, str] = {}
         self._is_raft = False
+        self._first: View | None = None
 
     # --- operations ------------------------------------------------------------------------------
 
@@ -261,7 +262,8 @@ class Administration:
                     break
                 await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
                 for id, task in tasks.items():
-                    if task.done() and id not in views and task.exception() is None:
+                    answered = task.done() and id not in views and task.exception() is None
+                    if answered and self._belongs(task.result()):
                         views[id] = self._learn(task.result())
         finally:
             for task in tasks.values():
@@ -273,6 +275,14 @@ class Administration:
         if not views:
             raise _Waiting(f"no node answers: {'; '.join(map(str, results))}")
         return views
+
+    def _belongs(self, view: View) -> bool:
+        """Whether a view is of this cluster; `MembershipError` if the file leads to two."""
+        self._first = self._first or view
+        conflict = self._first.conflict(view)
+        if conflict is not None and view.directory.node in self._config.nodes:
+            raise MembershipError(conflict)
+        return conflict is None
 
     def _learn(self, view: View) -> View:
         self._fixed, self._is_raft = view.fixed, view.raft is not None

@@ -4,6 +4,9 @@ A node that comes with an empty directory, where it has had another, has forgott
 vote, an entry of a log that it was one of two to have. So nobody who has met it before talks to it,
 and it stops itself as soon as one of them tells it. A peer that may be faulty by the spec is not
 believed so much: it could stop honest nodes. There a node only does not talk to it.
+
+A node of another cluster with the same names says the same thing, and must not be believed either.
+The disks tell the clusters apart (`is_foreign`), and every runtime that has them sends them.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from accordant_runtime.contract import NodeId
-from accordant_runtime.storage.acquaintances import Acquaintances
+from accordant_runtime.storage.acquaintances import Acquaintances, unrelated
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.wire.hello import DISK, KNOWN
 
@@ -22,6 +25,10 @@ _WAY_ON: Final = (
     "directory. If that is lost, use `accordant members replace` or `accordant cluster replace` "
     "(no data of Raft is lost), or restore a backup of the whole cluster with `accordant cluster "
     "restore`. Until then the other nodes continue without this one"
+)
+_OR_FOREIGN: Final = (
+    "If no disk was lost, {} belongs to another cluster with the same node names: correct the "
+    "addresses in the cluster files, and start this node again"
 )
 
 
@@ -56,17 +63,35 @@ class Disks:
         """Return what to say to a peer: the names of this node's disk, and of the peer's."""
         return {DISK: self._known.own, KNOWN: self._known.of(peer)}
 
+    def is_foreign(
+        self, own: NodeId, peer: NodeId, theirs: Mapping[NodeId, str], founders: Collection[NodeId]
+    ) -> bool:
+        """Whether a peer that knows the disks `theirs` belongs to another cluster.
+
+        If not, `meet` decides. A node that has met neither this peer nor all of the `founders` that
+        remain cannot tell another cluster from one that it has forgotten, and assumes the worse.
+        """
+        ours = {node: self.of(node, own) for node in theirs if node not in self._doubtful}
+        met, apart = self._known.of(peer), unrelated(ours, theirs)
+        if theirs[own] in ("", self._known.own):
+            return apart and not met  # a peer that was met may have lost its disk, and is told so
+        if met:
+            return met != theirs[peer]
+        others = [node for node in founders if node != own]
+        return apart and self._known.has_met and all(map(self._known.of, others))
+
     def meet(self, peer: NodeId, disk: str, known: str) -> str | None:
         """Note a peer's disk, which knows this node's as `known`.
 
         Return why not to talk, if one of the two was lost.
         """
+        before = self._known.of(peer)
         if known and known != self._known.own:
             reason = f"{peer} knows this node with a different data directory"
             if peer not in self._doubtful:
-                self._stop(StorageError(f"{reason} than {self._directory}. {_WAY_ON}"))
+                advice = _WAY_ON if before else f"{_WAY_ON}. {_OR_FOREIGN.format(peer)}"
+                self._stop(StorageError(f"{reason} than {self._directory}. {advice}"))
             return reason
-        before = self._known.of(peer)
         if before and before != disk:
             return f"{peer} has a different data directory than when it first connected"
         try:

@@ -28,7 +28,7 @@ from accordant_runtime.host.identity import identity, shared
 from accordant_runtime.host.members import Removed
 from accordant_runtime.host.tls import dial_context
 from accordant_runtime.roster import open_roles, refusal
-from accordant_runtime.storage.acquaintances import write_notes
+from accordant_runtime.storage.acquaintances import unrelated, write_notes
 from accordant_runtime.storage.directory import StorageError, unusable
 from accordant_runtime.storage.store import DATABASE, Identity, SqliteStore, Store
 from accordant_runtime.wire.calls import ClientError
@@ -68,6 +68,21 @@ class View(msgspec.Struct, frozen=True):
     connected: frozenset[NodeId]
     fixed: dict[str, str]
     raft: Raft | None = None
+
+    @property
+    def founders(self) -> set[NodeId]:
+        """The nodes that the cluster began with."""
+        return {name for name, entry in self.directory.entries.items() if not entry.join}
+
+    def conflict(self, other: View) -> str | None:
+        """Return an explanation if another view is of another cluster."""
+        if self.founders == other.founders and not unrelated(self.disks, other.disks):
+            return None
+        one, two = sorted((self.directory.node, other.directory.node))
+        return (
+            f"{one} and {two} belong to different clusters; stop the node that is not meant, or "
+            "take it out of the cluster file"
+        )
 
 
 async def ask_view(channel: Channel) -> View:
@@ -116,9 +131,11 @@ async def join(
         return False
     view = max(views, key=lambda view: len(view.directory.entries))
     known = structs.replace(view.directory, node=id)
-    founders = {name for name, entry in known.entries.items() if not entry.join}
+    founders = view.founders
     if not insist and id in founders and founders == config.founders.keys():
         return False
+    if conflict := next(filter(None, map(view.conflict, views)), None):
+        raise ConfigError(conflict)
     for other in views:
         if id in other.directory.entries and other.directory.entries[id].removed:
             raise Removed(id)

@@ -150,6 +150,11 @@ class Members:
         """Whether a node has left the cluster."""
         return peer in self.config.removed
 
+    def is_foreign(self, peer: NodeId, disks: Mapping[NodeId, str]) -> bool:
+        """Whether a peer that knows these disks belongs to another cluster with the same names."""
+        founders = self.config.founders.keys() - self.config.removed.keys()
+        return self._disks.is_foreign(self._node.id, peer, disks, founders)
+
     def objection(self, peer: NodeId, entries: Mapping[NodeId, Entry], known: str) -> str | None:
         """Return why a node that is not in the directory cannot join, if it cannot."""
         entry = entries.get(peer)

@@ -41,6 +41,7 @@ from accordant_runtime.wire.directory import DIRECTORY, Entry, decode_directory,
 from accordant_runtime.wire.frames import BYTES, FIRST_MESSAGE, REFUSAL, FrameError, FrameReader
 from accordant_runtime.wire.hello import (
     DISK,
+    FOREIGN,
     KNOWN,
     NEWEST,
     OLDER,
@@ -268,6 +269,9 @@ class Connection(asyncio.Protocol):
         peers, sender, directory = self._peers, hello.sender, self._peers.directory
         disk, known = said.pop(DISK, ""), said.pop(KNOWN, "")
         problem = difference((peers.dialects.of(hello.spec) or peers).shared, said)
+        disks = {id: e.disk for id, e in entries.items()} | {sender: disk, hello.receiver: known}
+        if problem is None and directory is not None and directory.is_foreign(sender, disks):
+            problem = FOREIGN
         removed = directory is not None and directory.is_removed(sender)
         if directory is not None and not (problem or removed or sender in peers.members):
             problem = directory.objection(sender, entries, known)

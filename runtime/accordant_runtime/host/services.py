@@ -68,6 +68,9 @@ class Roster(Protocol):
     def is_removed(self, peer: NodeId) -> bool:
         """Whether a node has left the cluster."""
 
+    def is_foreign(self, peer: NodeId, disks: Mapping[NodeId, str]) -> bool:
+        """Whether a peer that knows these disks belongs to another cluster with the same names."""
+
     def objection(self, peer: NodeId, entries: Mapping[NodeId, Entry], known: str) -> str | None:
         """Return why an unknown node cannot join, if it cannot."""
 

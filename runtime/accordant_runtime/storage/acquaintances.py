@@ -5,6 +5,9 @@ connect, and each notes it of the others, on its disk and before anything else i
 directory was lost and begun anew has another name then. Whoever has met it before does not talk to
 it: it has forgotten what it promised.
 
+Together these names are the identity of a cluster: two clusters may have the same node names, but
+have no disk in common.
+
 The notes lie in a file of their own. It is written when a disk is first heard of. A disk that an
 operator has rebuilt from the other nodes has a name of a later generation, which replaces the old.
 """
@@ -71,6 +74,11 @@ class Acquaintances:
         """Return the name of a node's disk; empty if it was never met."""
         return self._others.get(node, "")
 
+    @property
+    def has_met(self) -> bool:
+        """Whether the disk of any other node is known."""
+        return bool(self._others)
+
     def meet(self, node: NodeId, disk: str) -> None:
         """Note the disk of a node, durably, if it is the first or a successor; `StorageError`."""
         known = self.of(node)
@@ -83,6 +91,12 @@ class Acquaintances:
             write_notes(self._path.parent, self.own, self._others)
         except OSError as error:
             raise StorageError(unusable(self._path, error)) from None
+
+
+def unrelated(one: Mapping[NodeId, str], other: Mapping[NodeId, str]) -> bool:
+    """Whether two nodes' notes are of different clusters: of the disks in both, none is the same."""
+    both = [node for node, disk in one.items() if disk and other.get(node)]
+    return bool(both) and all(one[node] != other[node] for node in both)
 
 
 def generation(disk: str) -> int:

@@ -33,6 +33,12 @@ KNOWN: Final = "known disk"
 """What is said beside that, and is another thing for each: the names of the directory of who says
 it, and of the other one's, as it has noted that (storage/acquaintances.py)."""
 
+FOREIGN: Final = (
+    "it belongs to another cluster with the same node names, whose data directories are different; "
+    "check the addresses in the cluster files"
+)
+"""Why a peer is refused whose disks are unrelated to this node's."""
+
 OLDER: Final = 2
 """The version before it, in which nodes say nothing of what they share."""
 
