@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 import shutil
 import tomllib
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
+from threading import Event
+from typing import Any
 
 import pytest
 
 from tests.kv.clients import connect
-from tests.manual import Shell, block, blocks, session, shell_in, with_free_ports
+from tests.manual import Background, Shell, block, blocks, session, shell_in, with_free_ports
 
 NODES = "docs/cluster.md"
 LOCAL = "docs/local-clusters.md"
@@ -55,7 +60,7 @@ def test_the_cluster_file_starts_with_tls_and_decides(shell: Shell) -> None:
 
 
 def test_the_store_survives_a_restore_and_a_lost_disk(shell: Shell) -> None:
-    *_, replace, backup = blocks(NODES, "sh")
+    replace, backup = block(NODES, "sh", "cluster replace"), block(NODES, "sh", "backup monday")
     down, rebuild, up = replace.splitlines()
     cluster = shell.start(block(KV, "sh", "cluster up"), UP)
     # redis-py sends the commands, since redis-cli may not be installed.
@@ -98,6 +103,111 @@ def test_a_lost_disk_is_rebuilt_from_copies(shell: Shell) -> None:
     with connect(port=client_ports(shell)[2]) as client:
         assert client.get("greeting") == b"hello"
     cluster.stop()
+
+
+@pytest.mark.ci
+def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> None:
+    """With TLS, and a directory for each host. Then two disks are lost, and the third recovers."""
+    text = with_free_ports(
+        re.sub(r"10\.0\.0\.\d", "127.0.0.1", blocks("docs/membership.md", "toml")[0])
+    )
+    nodes = tomllib.loads(text)["nodes"]
+    joining = block(NODES, "sh", "--app kv --join")
+    usual = joining.replace(" --join", "")
+    assert usual.replace("s2", "s1") in blocks(NODES, "sh")
+
+    def client(id: str) -> Any:
+        certs = tmp_path / "admin" / "certs"
+        return connect(
+            host="127.0.0.1",
+            port=int(nodes[id]["clients"].rpartition(":")[2]),
+            ssl=True,
+            ssl_ca_certs=certs / "ca.pem",
+            ssl_certfile=certs / "app.pem",
+            ssl_keyfile=certs / "app-key.pem",
+        )
+
+    def provision(id: str) -> None:
+        shutil.copytree(tmp_path / "admin" / "certs", tmp_path / id / "certs")
+        hosts[id].write("cluster.toml", text)
+
+    def grow() -> dict[str, Background]:
+        running = {"s1": hosts["s1"].start(usual.replace("s2", "s1"), STARTED)}
+        running["s1"].expect("this cluster was made from the data of another")
+        for id in ("s2", "s3"):
+            running[id] = hosts[id].start(joining.replace("s2", id), STARTED)
+            admin.run(block(NODES, "sh", "members add").replace("s2", id))
+        listed = json.loads(admin.run("accordant members list --json"))
+        assert [m["id"] for m in listed if m["state"] in ("leader", "voter")] == list(nodes)
+        return running
+
+    def lose(*ids: str) -> None:
+        for process in running.values():
+            process.process.kill()
+            process.process.wait()
+        for id in ids:
+            shutil.rmtree(tmp_path / id)
+            provision(id)
+
+    def load() -> None:
+        with client("s2") as writer:
+            while not ending.is_set():
+                number = len(acknowledged)
+                writer.pipeline().set(f"k{number}", b"%5000d" % number).incr("count").execute()
+                acknowledged.append(number)
+                if number == 1500:
+                    enough.set()
+
+    with ExitStack() as stack:
+        for name in ("admin", *nodes):
+            (tmp_path / name).mkdir()
+        admin = stack.enter_context(shell_in(tmp_path / "admin"))
+        hosts = {id: stack.enter_context(shell_in(tmp_path / id)) for id in nodes}
+        admin.write("cluster.toml", text)
+        for line in ("init certs", "admin certs admin", "client certs app", "node certs s1 s2 s3"):
+            admin.run(f"accordant certs {line}")
+        running = {}
+        for id, host in hosts.items():
+            provision(id)
+            host.environment["ACCORDANT_KV_LOG_BYTES"] = "1000000"
+            host.run(usual.replace("s2", id).replace("--app kv", "--init"))
+            running[id] = host.start(usual.replace("s2", id), STARTED)
+
+        acknowledged: list[int] = []
+        ending, enough = Event(), Event()
+        with ThreadPoolExecutor(1) as pool:
+            loading = pool.submit(load)
+            try:
+                assert enough.wait(120), loading.done() and loading.exception()
+                before = len(acknowledged)
+                admin.run(block(NODES, "sh", "backup nightly"))
+                assert len(acknowledged) > before
+            finally:
+                ending.set()
+            loading.result()
+        assert list(tmp_path.glob("admin/nightly/nodes/*/application/state/*"))
+
+        lose(*nodes)
+        shutil.copytree(tmp_path / "admin" / "nightly", tmp_path / "s1" / "nightly")
+        assert "May be lost: writes" in hosts["s1"].run(block(NODES, "sh", "--restore"))
+        running = grow()
+        admin.run("accordant members transfer s3")
+        with client("s3") as reader:
+            count = int(reader.get("count"))
+            assert before <= count == reader.dbsize() - 1
+            values = reader.mget([f"k{number}" for number in range(count)])
+            assert [int(value) for value in values] == list(range(count))
+        admin.run("accordant members transfer s1")
+        with client("s1") as writer:
+            writer.set("later", "1")
+
+        lose("s2", "s3")
+        (tmp_path / "s1" / "data").rename(tmp_path / "s1" / "old-data")
+        said = hosts["s1"].run(block(NODES, "sh", "--force-new-cluster"))
+        assert "writes that s2, s3 acknowledged without s1" in said
+        running = grow()
+        with client("s2") as reader:
+            assert (reader.get("later"), reader.dbsize()) == (b"1", count + 2)
 
 
 def test_a_local_cluster_is_controlled_and_its_traces_are_valid(shell: Shell) -> None:

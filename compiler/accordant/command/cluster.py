@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Any
 
-from accordant_runtime.cluster.backup import back_up_what_is_down, restore
+from accordant_runtime.cluster.backup import back_up_remotely, back_up_what_is_down, restore
 from accordant_runtime.cluster.cluster import Cluster, Happening
 from accordant_runtime.cluster.control import Command, ControlServer, order
 from accordant_runtime.cluster.errors import ClusterFailure, Unanswered
@@ -21,12 +21,14 @@ from accordant_runtime.cluster.replacement import replace
 from accordant_runtime.cluster.view import from_json, line, print_happening, table, watch
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Module
-from accordant_runtime.host.config import ConfigError
+from accordant_runtime.host.administration import Administration, MembershipError
+from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.host.process import application_factory
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.shared import SHARED
 from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock, StorageError
+from accordant_runtime.wire.calls import ClientError
 
 from accordant import library
 from accordant.api.calls import sizes_of
@@ -56,6 +58,8 @@ def run(options: argparse.Namespace) -> int:
             return 0
         if options.what == "replace" and len(options.nodes) > 1:
             return _replace(options.data, library.module(options.nodes[0]), options.nodes[1:])
+        if options.what == "backup" and options.cluster is not None:
+            return _back_up_remotely(options)
         if options.what == "backup" and _back_up_what_is_down(options.data, options.backup):
             return 0
         value = order(options.data, _command(options))
@@ -76,11 +80,29 @@ def run(options: argparse.Namespace) -> int:
     return 0
 
 
+def _back_up_remotely(options: argparse.Namespace) -> int:
+    if options.data != DIRECTORY:
+        raise UsageError("give either --cluster or --data")
+    try:
+        config = read_config(options.cluster)
+        cluster = Administration(config, options.certificate, seconds=options.timeout)
+        manifest = asyncio.run(back_up_remotely(cluster, options.backup))
+    except (ClientError, ConfigError, MembershipError) as error:
+        raise UsageError(str(error)) from None
+    except TimeoutError as error:
+        sys.stderr.write(f"accordant: no backup was made: {error}\n")
+        return UNANSWERED
+    print(
+        f"{options.backup} has the data of {', '.join(manifest.nodes)} up to entry {manifest.index}"
+    )
+    return 0
+
+
 def _back_up_what_is_down(data: Path, target: Path) -> bool:
     """Make a backup of a cluster if it is down; return whether it is."""
     layout = Layout(data)
     if not layout.config.exists():
-        raise ClusterFailure(f"{data} has no cluster")
+        raise ClusterFailure(f"{data} has no cluster; for a deployed one, give --cluster FILE")
     try:
         lock = DirectoryLock(data)
     except DirectoryInUse:

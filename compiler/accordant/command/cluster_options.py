@@ -9,6 +9,7 @@ from typing import Final
 
 from accordant import library
 from accordant.command.arguments import Parser, amount, report_option, seconds
+from accordant.command.members_options import administration_options
 from accordant.command.publish import add_publishing
 
 DIRECTORY: Final = Path(".accordant", "cluster")
@@ -95,10 +96,13 @@ def add_cluster(
         help="take a consistent snapshot of all nodes",
         description=(
             "Copy a consistent snapshot of all nodes to a new directory. The cluster may be "
-            "running or stopped."
+            "running or stopped. With --cluster, back up a serving Raft cluster over the network, "
+            "for `accordant node --restore`."
         ),
     )
     _data(backup)
+    backup.file("--cluster", "the cluster file of a deployed Raft cluster, in place of --data")
+    administration_options(backup, "finding a leader, and for each part of its data")
     backup.add_argument("backup", type=Path, metavar="BACKUP", help="the directory to create")
     restore = kinds.add_parser(
         "restore",
@@ -206,6 +210,21 @@ def override_options(parser: Parser) -> None:
         type=library.spec,
         metavar="SPEC",
         help="the spec for that check (default: the path recorded in the module)",
+    )
+
+
+def recovery_options(parser: Parser) -> None:
+    """Add the options of `accordant node` that create the first node of a new Raft cluster."""
+    parser.add_argument(
+        "--restore",
+        type=Path,
+        metavar="BACKUP",
+        help="create --data from a backup, as the only voter of a new Raft cluster, and exit",
+    )
+    parser.directory(
+        "--force-new-cluster",
+        "create --data from this surviving data directory, as the only voter of a new Raft "
+        "cluster, and exit; acknowledged writes may be lost",
     )
 
 

@@ -50,17 +50,22 @@ def add_members(
             metavar="FILE",
             help="a cluster file with at least one running node (default cluster.toml)",
         )
-        kind.add_argument(
-            "--certificate",
-            default="admin",
-            metavar="ADMIN",
-            help="under TLS, the name given to `accordant certs admin` (default admin)",
-        )
-        kind.add_argument(
-            "--timeout",
-            type=seconds,
-            default=60.0,
-            metavar="S",
-            help="time limit for each stage of a change (default 60)",
-        )
+        administration_options(kind, "each stage of a change")
     parser.set_defaults(run=run)
+
+
+def administration_options(parser: Parser, limited: str) -> None:
+    """Add the options for reaching a cluster as its administrator."""
+    parser.add_argument(
+        "--certificate",
+        default="admin",
+        metavar="ADMIN",
+        help="under TLS, the name given to `accordant certs admin` (default admin)",
+    )
+    parser.add_argument(
+        "--timeout",
+        type=seconds,
+        default=60.0,
+        metavar="S",
+        help=f"time limit for {limited} (default 60)",
+    )

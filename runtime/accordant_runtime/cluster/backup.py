@@ -8,15 +8,20 @@
 A cluster that is given a backup is given it whole. Its nodes' disks get other names
 (storage/acquaintances.py): so a node that has missed it, or one that was given it alone, is refused
 by the others, whoever starts first.
+
+A backup of Raft that is taken over the network has only the leader's directory (host/export.py),
+and becomes a new cluster (cluster/recovery.py).
 """
 
 from __future__ import annotations
 
 import asyncio
+import re
 import shutil
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from hashlib import file_digest
 from pathlib import Path
 from secrets import token_hex
 from typing import Final
@@ -29,27 +34,36 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout
 from accordant_runtime.cluster.process import NodeProcess
 from accordant_runtime.contract import NodeId
+from accordant_runtime.host.administration import Administration
 from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
 from accordant_runtime.storage.acquaintances import rename_disks
 from accordant_runtime.storage.copying import PREFIX, sync_files
-from accordant_runtime.storage.directory import LOCK, StorageError
+from accordant_runtime.storage.directory import APPLICATION, LOCK, StorageError
 
 FORMAT: Final = 1
+REMOTE_FORMAT: Final = 2
+"""The format of a backup that has only a leader's directory."""
 _PARTIAL = ".accordant-partial"
 """Ends the name of a directory under construction; one that a crash left behind is deleted."""
 
 MANIFEST: Final = "backup.json"
+_SNAPSHOT_PART: Final = re.compile(f"{APPLICATION}/state/([0-9a-f]{{64}})")
 ASIDE: Final = "before-restore-"
 """What the names begin with of what a backup has taken the place of."""
 
 
-class _Manifest(msgspec.Struct, frozen=True):
-    """What a backup is of. `time` is in seconds since 1970."""
+class Manifest(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What a backup is of. `time` is in seconds since 1970.
+
+    One of a leader has its commit `index`, and the SHA-256 of its `files`.
+    """
 
     format: int
     protocol: str
     time: float
     nodes: dict[NodeId, str]
+    index: int = 0
+    files: dict[str, str] = {}
 
 
 async def back_up(
@@ -105,6 +119,47 @@ def back_up_what_is_down(layout: Layout, target: Path) -> None:
         _copy_rest(layout, fresh, config, config.nodes, {})
 
 
+async def back_up_remotely(cluster: Administration, target: Path) -> Manifest:
+    """Make a backup of a serving Raft cluster in `target`, which is not there yet.
+
+    Raises `ClusterFailure` and what `cluster` does, and then nothing of it is left.
+    """
+    began = round(time.time(), 3)
+    with _Target(target.absolute()) as fresh:
+        fresh.chmod(0o700)
+        view, index = await cluster.copy(data := fresh / "leader")
+        known = view.directory
+        data = data.rename(fresh / "nodes" / known.node)
+        files = await asyncio.to_thread(checksums, data)
+        for name, checksum in files.items():
+            # A leader has its state in memory, and would not notice.
+            if (part := _SNAPSHOT_PART.fullmatch(name)) and part[1] != checksum:
+                raise ClusterFailure(
+                    f"no backup was made: {name} is damaged on {known.node}. Make another node the "
+                    "leader (`accordant members transfer`), and replace this one"
+                )
+        roles = {known.node: known.entries[known.node].role}
+        manifest = Manifest(REMOTE_FORMAT, known.protocol, began, roles, index, files)
+        (fresh / MANIFEST).write_bytes(msgspec.json.encode(manifest))
+    return manifest
+
+
+def data_files(data: Path) -> list[str]:
+    """Return the relative paths of the files that belong to a node's data."""
+    paths = (*data.iterdir(), *(data / APPLICATION).rglob("*"))
+    files = (path for path in paths if path.is_file() and path != data / LOCK)
+    return [path.relative_to(data).as_posix() for path in files]
+
+
+def checksums(data: Path) -> dict[str, str]:
+    """Return the SHA-256 of each of `data_files`."""
+    found = {}
+    for name in data_files(data):
+        with (data / name).open("rb") as file:
+            found[name] = file_digest(file, "sha256").hexdigest()
+    return found
+
+
 class _Target:
     """A directory that is there under its name when all is well, and else not at all."""
 
@@ -133,7 +188,7 @@ class _Target:
             raise ClusterFailure(f"cannot write {self._path}: {failure.strerror}") from None
         finally:
             shutil.rmtree(self._fresh, ignore_errors=True)
-        if kind is not None and issubclass(kind, OSError):
+        if isinstance(error, OSError) and not isinstance(error, TimeoutError):
             raise ClusterFailure(f"cannot write {self._path}: {error}") from None
 
 
@@ -156,7 +211,7 @@ def _copy_rest(
             _copy_start(trace, fresh / "traces" / trace.name, lengths.get(id))
     shutil.copyfile(layout.config, fresh / layout.config.name)
     roles = {node.id: node.role for node in config.nodes.values()}
-    manifest = _Manifest(FORMAT, config.protocol, round(time.time(), 3), roles)
+    manifest = Manifest(FORMAT, config.protocol, round(time.time(), 3), roles)
     (fresh / MANIFEST).write_bytes(msgspec.json.encode(manifest))
 
 
@@ -180,7 +235,12 @@ def restore(layout: Layout, backup: Path) -> list[Path]:
     `ClusterFailure` if it is no backup, or one of another cluster, or if it cannot be copied; then
     all is as it was.
     """
-    manifest = _manifest(backup)
+    manifest = read_manifest(backup)
+    if manifest.format == REMOTE_FORMAT:
+        raise ClusterFailure(
+            f"{backup} has the data of one node; make a new cluster of it with `accordant node … "
+            f"--restore {backup}`"
+        )
     try:
         config = read_config(layout.config if layout.config.exists() else backup / "cluster.toml")
     except ConfigError as error:
@@ -210,16 +270,18 @@ def restore(layout: Layout, backup: Path) -> list[Path]:
             shutil.rmtree(path, ignore_errors=True)
 
 
-def _manifest(backup: Path) -> _Manifest:
+def read_manifest(backup: Path) -> Manifest:
+    """Return what a backup is of; `ClusterFailure` if it is none."""
     try:
-        manifest = msgspec.json.decode((backup / MANIFEST).read_bytes(), type=_Manifest)
+        manifest = msgspec.json.decode((backup / MANIFEST).read_bytes(), type=Manifest)
     except (OSError, msgspec.MsgspecError):
         raise ClusterFailure(
             f"{backup} is not a backup: its {MANIFEST} is missing or incomplete"
         ) from None
-    if manifest.format != FORMAT:
+    if manifest.format not in (FORMAT, REMOTE_FORMAT):
         raise ClusterFailure(
-            f"{backup} has the format {manifest.format}; this version supports only {FORMAT}"
+            f"{backup} has the format {manifest.format}; this version supports only {FORMAT} "
+            f"and {REMOTE_FORMAT}"
         )
     return manifest
 

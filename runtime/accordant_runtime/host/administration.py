@@ -1,4 +1,4 @@
-"""Changing the members of a running cluster, through the client protocol.
+"""Changing the members of a running cluster, and copying its data, through the client protocol.
 
 Each operation is a goal. It looks at the cluster, asks for the next step, and looks again until the
 goal is reached, so it survives elections and can be repeated after an interruption. Raft's safety
@@ -13,6 +13,8 @@ import ssl
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
+from shutil import rmtree
 from typing import Any, Final, TypeVar
 
 from accordant_common.errors import AccordantError
@@ -21,9 +23,10 @@ from accordant_runtime.contract import NodeId
 from accordant_runtime.host.channel import Channel
 from accordant_runtime.host.config import Address, ClusterConfig
 from accordant_runtime.host.directory import address_of
+from accordant_runtime.host.export import receive_copy
 from accordant_runtime.host.joining import Raft, View, ask_view
 from accordant_runtime.host.tls import client_context
-from accordant_runtime.wire.calls import AccessDenied, ClientError
+from accordant_runtime.wire.calls import AccessDenied, ClientError, Disconnected, Unavailable
 from accordant_runtime.wire.directory import Entry
 
 SECONDS: Final = 60.0
@@ -131,6 +134,13 @@ class Administration:
         """Make a voter the leader."""
         await self._pursue(partial(self._leading, node))
 
+    async def copy(self, target: Path) -> tuple[View, int]:
+        """Copy the data of Raft's leader to a new directory; return its view and commit index.
+
+        That index covers all writes that were acknowledged before the call. May raise `OSError`.
+        """
+        return await self._pursue(partial(self._copied, target))
+
     # --- goals: each returns if it is reached, and else raises `_Waiting` ------------------------
 
     async def _joined(self, node: NodeId, views: Mapping[NodeId, View]) -> None:
@@ -200,6 +210,27 @@ class Administration:
             raise _Waiting(f"{node} has not caught up with the leader")
         if node != leader.directory.node:
             await self._request(leader, "Transfer", node)
+
+    async def _copied(self, target: Path, views: Mapping[NodeId, View]) -> tuple[View, int]:
+        if not self._is_raft:
+            raise MembershipError(
+                f"this module of {self._config.protocol} has no leader whose data is a backup; "
+                "stop all nodes and copy their directories instead"
+            )
+        leader, raft = self._settled(views)
+        id = leader.directory.node
+        rmtree(target, ignore_errors=True)
+        target.mkdir()
+        try:
+            async with await Channel.open(self._addresses[id][0], self._tls, id) as channel:
+                return leader, await receive_copy(channel, raft.term, target, self._seconds)
+        except (Unavailable, Disconnected, TimeoutError) as error:
+            raise _Waiting(str(error) or f"{id} has stopped sending its data") from None
+        except AccessDenied:
+            raise
+        except ClientError as error:
+            older = "; upgrade Accordant on that node" if "no operation" in str(error) else ""
+            raise MembershipError(f"{id} made no backup: {error}{older}") from None
 
     def _known(self, node: NodeId, *, or_removed: bool = False) -> Entry:
         entry = self._entries.get(node)

@@ -13,17 +13,19 @@ no copy if it has gone on meanwhile.
 from __future__ import annotations
 
 import asyncio
+import shutil
 import sqlite3
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from itertools import count
 from pathlib import Path
-from shutil import rmtree
 from typing import Final
 
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.storage.copying import PREFIX, Copy, sync_files
-from accordant_runtime.storage.store import Store
+from accordant_runtime.storage.log import DATABASE, LOG, file_size
+from accordant_runtime.storage.store import BEGINNING, Store
 
 PATIENCE: Final = 2.0
 _SLICE: Final = 0.002
@@ -50,6 +52,8 @@ class Copies:
         self._alarm: asyncio.TimerHandle | None = None
         self._copy: Copy | None = None
         self._target: Path
+        self.busy = False
+        """Whether rows are being copied; beginning another copy would end this one."""
 
     def hold(self) -> int:
         """Have the node take no steps; return the number of this hold."""
@@ -72,28 +76,59 @@ class Copies:
         """Begin a copy of what is durable now; return how long the trace is. `CopyError`."""
         if hold != self._held:
             raise CopyError("the backup's pause timed out on this node; try again")
-        target = self._directory / f"{PREFIX}{hold}"
+        self._target, self._copy = self._begin(hold)
         try:
-            rmtree(target, ignore_errors=True)
-            target.mkdir(mode=0o700)
-            self._target, self._copy = target, self.store.copy(target)
             return 0 if self._trace is None else self._trace.stat().st_size
-        except (OSError, sqlite3.Error) as error:
-            rmtree(target, ignore_errors=True)
-            raise CopyError(f"cannot write {target}: {error}") from None
+        except OSError as error:
+            raise CopyError(f"cannot read {self._trace}: {error.strerror}") from None
 
     async def finish(self) -> str:
         """Go on with the copy until it is whole and durable; return where it is. `CopyError`."""
-        copy, target = self._copy, self._target
+        copy, target, self._copy = self._copy, self._target, None
         assert copy is not None, "no copy was begun"
+        with _writing(target):
+            await self._complete(copy)
+            await asyncio.to_thread(sync_files, target)
+        return str(target)
+
+    @asynccontextmanager
+    async def temporary(self) -> AsyncIterator[Path]:
+        """Yield a copy of what is durable now, without a hold, and remove it. `CopyError`."""
+        # Filling the disk would stop the node.
+        needed = sum(file_size(self._directory / name) for name in (DATABASE, LOG)) + BEGINNING
+        if shutil.disk_usage(self._directory).free < needed:
+            raise CopyError(f"a copy needs {needed // 1_000_000 + 1} MB of free disk space")
+        target, copy = self._begin(next(self._numbers))
+        try:
+            with _writing(target):
+                await self._complete(copy)
+            yield target
+        finally:
+            await asyncio.to_thread(shutil.rmtree, target, ignore_errors=True)
+
+    def _begin(self, number: int) -> tuple[Path, Copy]:
+        target = self._directory / f"{PREFIX}{number}"
+        with _writing(target):
+            shutil.rmtree(target, ignore_errors=True)
+            target.mkdir(mode=0o700)
+            return target, self.store.copy(target)
+
+    async def _complete(self, copy: Copy) -> None:
+        self.busy = True
         try:
             while not copy.go_on(_SLICE):
                 await asyncio.sleep(_PAUSE)
             copy.finish()
-            await asyncio.to_thread(sync_files, target)
-        except (OSError, sqlite3.Error) as error:
-            raise CopyError(f"cannot write {target}: {error}") from None
         finally:
+            self.busy = False
             copy.close()
-            self._copy = None
-        return str(target)
+
+
+@contextmanager
+def _writing(target: Path) -> Iterator[None]:
+    """Remove a copy that cannot be written, and raise `CopyError`."""
+    try:
+        yield
+    except (OSError, sqlite3.Error) as error:
+        shutil.rmtree(target, ignore_errors=True)
+        raise CopyError(f"cannot write {target}: {error}") from None

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
+from typing import Final
 
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import ClusterConfig, ConfigError
@@ -21,6 +22,9 @@ from accordant_runtime.host.zero import choose
 from accordant_runtime.storage.acquaintances import FILE, Acquaintances
 from accordant_runtime.storage.directory import StorageError, unusable
 from accordant_runtime.storage.store import DATABASE, Identity, MissingData, SqliteStore, Store
+
+ORIGIN: Final = "origin"
+"""The note that says from whose data a node founded its cluster (cluster/recovery.py)."""
 
 
 def create_data(
@@ -82,7 +86,8 @@ def missing_data(id: NodeId, data: Path) -> MissingData:
     return MissingData(
         f"{data} holds no data of {id}. If {id} has run before, starting it empty could lose "
         "acknowledged writes: mount its disk, or use `accordant members replace`, "
-        f"`accordant cluster replace` (Raft) or `accordant cluster restore`. Only if {id} has "
+        "`accordant cluster replace` (Raft) or `accordant cluster restore`; if Raft has lost its "
+        f"majority, `accordant node --restore` or `--force-new-cluster`. Only if {id} has "
         "never run, add it to a running cluster with `accordant node --join`, or create its data "
         "once with `accordant node --init` (in Python: "
         "accordant_runtime.host.creation.create_data). "

@@ -10,6 +10,7 @@ Whatever goes wrong in the node itself ends it as a crash would. Nothing is trie
 from __future__ import annotations
 
 import asyncio
+import json
 import socket
 import ssl
 from collections.abc import Callable, Mapping, Sequence
@@ -40,7 +41,7 @@ from accordant_runtime.host.application import HostError as HostError
 from accordant_runtime.host.bridge import Bridge
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.copies import Copies
-from accordant_runtime.host.creation import open_data
+from accordant_runtime.host.creation import ORIGIN, open_data
 from accordant_runtime.host.directory import effective
 from accordant_runtime.host.disks import Disks
 from accordant_runtime.host.drift import DriftMonitor
@@ -257,6 +258,9 @@ class Host:
             learns=options.learn_addresses,
         )
         notes = notes_of(store)
+        if ORIGIN in notes:
+            log = self.logger.warning if store.incarnation == 1 else self.logger.info
+            log("this cluster was made from the data of another", **json.loads(notes[ORIGIN]))
         begins = beginning(
             module,
             self.cluster,

@@ -32,6 +32,8 @@ MOST_OPERATIONS: Final = 10_000
 MOST_UNSENT: Final = 2 * calls.LIMIT
 """A connection is closed when its client has left so many bytes unread."""
 
+_WINDOW: Final = 1024 * 1024
+
 
 @dataclass(frozen=True, slots=True)
 class Operation:
@@ -48,7 +50,8 @@ class Operation:
 class Call:
     """One operation in progress on the `Host`. `name` is in the caller's certificate, if any.
 
-    `spec` is the hash of the caller's module, if that is an earlier version of the node's.
+    `spec` is the hash of the caller's module, if that is an earlier version of the node's. `unsent`
+    returns how many bytes wait to be sent to the caller.
     """
 
     host: Any
@@ -56,6 +59,12 @@ class Call:
     name: str | None
     push: Callable[[Any], None]
     spec: str | None = None
+    unsent: Callable[[], int] = int
+
+    async def drain(self) -> None:
+        """Wait until the caller has read most of what was pushed."""
+        while self.unsent() > _WINDOW:
+            await asyncio.sleep(0.002)
 
 
 class Sessions:
@@ -187,6 +196,7 @@ class Session(asyncio.Protocol):
             self._name,
             lambda item: self.send({"id": id, "item": item}),
             self._spec,
+            self.transport.get_write_buffer_size,
         )
         try:
             run, arguments = self._operation(asked["operation"]).run, asked.get("arguments", {})

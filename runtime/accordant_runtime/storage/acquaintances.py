@@ -94,7 +94,7 @@ class Acquaintances:
 
 
 def unrelated(one: Mapping[NodeId, str], other: Mapping[NodeId, str]) -> bool:
-    """Whether two nodes' notes are of different clusters: of the disks in both, none is the same."""
+    """Whether two nodes know some of the same names, and each of those by a different disk."""
     both = [node for node, disk in one.items() if disk and other.get(node)]
     return bool(both) and all(one[node] != other[node] for node in both)
 
