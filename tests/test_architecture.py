@@ -205,9 +205,15 @@ def test_what_is_to_be_on_the_disk_is_synced_in_one_way() -> None:
 RENAMES = {
     "accordant_common.files": {"os.replace"},
     # These move what exists already: whole directories, and SQLite's log.
-    "accordant_runtime.cluster.backup": {"self._fresh.rename", "path.rename", "shutil.move"},
+    "accordant_runtime.cluster.backup": {
+        "self._fresh.rename",
+        "path.rename",
+        "shutil.move",
+        "data.rename",
+    },
+    "accordant_runtime.cluster.recovery": {"(old / APPLICATION).rename", "(new / file).rename"},
     "accordant_runtime.cluster.cluster": {"data.rename"},
-    "accordant_runtime.storage.store": {"kept.replace"},
+    "accordant_runtime.storage.log": {"kept.replace"},
     # Not about files.
     "accordant.editor.server": {"session.rename"},
 }

@@ -41,7 +41,7 @@ CLAIMS = {
     "tests/test_protocols.py": {"docs/protocols.md": "python"},
     "tests/cluster/test_membership_page.py": {"docs/membership.md": "toml=2"},
     "tests/cluster/test_documentation.py": {
-        "docs/cluster.md": "python=2 sh=6 toml=2",
+        "docs/cluster.md": "python=2 sh=12 toml=2",
         "docs/histories.md": "sh=1",
         "docs/kv.md": "sh=1",
         "docs/local-clusters.md": "python=2 sh=4 toml=1",

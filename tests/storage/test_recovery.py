@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import os
 from pathlib import Path
 
 import pytest
+from accordant_runtime.replicated.parts import Files
 from accordant_runtime.storage.directory import APPLICATION, StorageError
 from accordant_runtime.storage.log import LOG, written
 
@@ -100,3 +102,14 @@ def test_a_store_that_cannot_be_synced_does_not_open(
         with pytest.raises(StorageError, match="Input/output error"):
             opened(dead)
     assert contents(dead) == {("last", ()): 4}
+
+
+def test_the_path_to_a_part_of_a_snapshot_is_synced_even_if_it_was_there(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    folder, synced = tmp_path / APPLICATION / "state", []
+    monkeypatch.setattr(os, "fsync", lambda file: synced.append(os.fstat(file).st_ino))
+    for _ in range(2):
+        synced.clear()
+        asyncio.run(Files(folder, lambda *_: False).write(b"part"))
+        assert {path.stat().st_ino for path in (folder, folder.parent, tmp_path)} <= set(synced)

@@ -28,6 +28,8 @@ def run(options: argparse.Namespace) -> int:
     """Run a node until it is told to stop; return 0, or 1 if it has failed."""
     try:
         module, config = load(options.module), read_config(options.cluster)
+        if options.restore is not None or options.force_new_cluster is not None:
+            return _recover(module, config, options)
         known = config
         if is_empty(options.data):
             checked = as_founders(config)
@@ -71,6 +73,31 @@ def _joins(module: Module, config: ClusterConfig, options: argparse.Namespace) -
         return False
     logger = node_logger(id, options.log_level)
     return asyncio.run(join(module, id, config, data, logger, insist=options.join))
+
+
+def _recover(module: Module, config: ClusterConfig, options: argparse.Namespace) -> int:
+    from accordant_runtime.cluster.errors import ClusterFailure
+    from accordant_runtime.cluster.recovery import force_new_cluster, restore_backup
+
+    modes = ("restore", "force_new_cluster", "init", "join", "rollback")
+    given = [f"--{mode.replace('_', '-')}" for mode in modes if getattr(options, mode)]
+    if len(given) > 1:
+        raise UsageError(f"{given[0]} cannot be combined with {given[1]}")
+    id, create = options.id, restore_backup if options.restore else force_new_cluster
+    source = options.restore or options.force_new_cluster
+    try:
+        origin = create(module, id, config, options.data, source, logger=node_logger(id))
+    except ClusterFailure as error:
+        raise UsageError(str(error)) from None
+    sys.stdout.write(
+        f"{id} is the only voter of the new cluster {origin.cluster}.\n"
+        f"It has the log up to entry {origin.index} from {origin.source}.\n"
+        f"May be lost: {origin.lost}.\n"
+        "Nodes of the old cluster cannot connect to it, but may still serve clients: stop them.\n"
+        f"Now start {id} without {given[0]}. Start each other node on an empty directory with "
+        "--join, and run `accordant members add` for it.\n"
+    )
+    return 0
 
 
 def _roll_back(module: Module, config: ClusterConfig, options: argparse.Namespace) -> int:

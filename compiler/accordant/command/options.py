@@ -19,6 +19,7 @@ from accordant.command.cluster_options import (
     add_torture,
     constants_option,
     override_options,
+    recovery_options,
 )
 from accordant.command.infer_options import add_infer, add_inference
 from accordant.command.members_options import add_members
@@ -350,6 +351,7 @@ def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.flag("--join", "without data, join the running cluster, and never found a new one")
     parser.flag("--init", "initialize the data directory of a new node, and exit")
     parser.flag("--rollback", "convert the data back to the previous version of the spec, and exit")
+    recovery_options(parser)
     override_options(parser)
     parser.set_defaults(run=lazily("node"))
 

@@ -21,7 +21,7 @@ from time import sleep
 from typing import Any, Final
 
 import msgspec
-from accordant_common.files import write_atomically
+from accordant_common.files import sync_directory, write_atomically
 
 ASK: Final = b"P"
 """A message: the name of a file that is wanted."""
@@ -91,12 +91,14 @@ class Files:
         path = self._directory / name
         while name in self._removed:
             sleep(0.001)  # in a thread
-        if path.exists():
-            return name
-        self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-        self._check_room(len(data))
-        draft = path.with_suffix(f".{get_ident()}.new")  # two threads may write equal data
-        write_atomically(path, data, mode=0o600, name=draft, durable=True)
+        if not path.exists():
+            self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+            self._check_room(len(data))
+            draft = path.with_suffix(f".{get_ident()}.new")  # two threads may write equal data
+            write_atomically(path, data, mode=0o600, name=draft, durable=True)
+        # The folders may be new, and an earlier write may have failed after its rename.
+        for folder in path.parents[:3]:
+            sync_directory(folder)
         return name
 
     def _check_room(self, size: int) -> None:
