@@ -7,12 +7,13 @@ import json
 import time
 from pathlib import Path
 from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from accordant_runtime.host import drift, node_clock
+from accordant_runtime.host import clocks, drift, node_clock
 from accordant_runtime.host.drift import Comparison
-from accordant_runtime.host.node_clock import SystemClock
+from accordant_runtime.host.node_clock import NodeClock, SystemClock
 from accordant_runtime.wire.frames import FrameReader
 from accordant_runtime.wire.hello import OLDER, Hello, decode_handshake, encode_hello
 
@@ -188,3 +189,62 @@ def test_a_pausing_node_stores_that_a_timer_fired_before_its_message_leaves(
         assert commits == [before + 1]
 
     nodes.run(body)
+
+
+class Linux:
+    """Stands for the module `time` on a machine whose clocks NTP slews by a twelfth."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, boot: Path) -> None:
+        self.raw, self.slewed, self.suspended, self.day = 900 * SECOND, 500 * SECOND, 0, 10**18
+        boot.write_text("first\n")
+        for module in clocks, node_clock:
+            monkeypatch.setattr(module, "time", self)
+            monkeypatch.setattr(module, "CLOCK", "boot")
+        monkeypatch.setattr(clocks, "sys", SimpleNamespace(platform="linux"))
+        monkeypatch.setattr(clocks, "_suspended", 0)
+        monkeypatch.setattr(node_clock, "_BOOT_ID", boot)
+
+    def run(self, seconds: int) -> None:
+        self.raw += seconds * SECOND
+        self.slewed += seconds * SECOND * 13 // 12
+        self.day += seconds * SECOND * 13 // 12
+
+    def clock_gettime_ns(self, clock: object) -> int:
+        return self.slewed + self.suspended if clock == "boot" else self.raw
+
+    def monotonic_ns(self) -> int:
+        return self.slewed
+
+    def time_ns(self) -> int:
+        return self.day
+
+
+def test_the_clock_counts_suspension_but_no_slewing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    machine = Linux(monkeypatch, tmp_path / "boot")
+    clock = NodeClock(SystemClock(), {})
+    start, sleep = clock.read(), clocks.Sleep(clock.asleep)
+    machine.run(120)
+    assert (clock.read() - start, sleep.since()) == (120 * SECOND, 0)
+    machine.suspended += 7 * SECOND
+    assert (clock.read() - start, sleep.since()) == (127 * SECOND, 7)
+
+
+def test_a_note_from_the_slewed_clock_continues(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    machine = Linux(monkeypatch, tmp_path / "boot")
+    older = {"clock": (600 * SECOND, machine.day, "first", 100 * SECOND)}
+    machine.run(12)
+    machine.day -= 50 * SECOND  # ignored within one boot
+    notes: dict[Any, Any] = {}
+    assert NodeClock(SystemClock(), older).reserve(notes.__setitem__) == 613 * SECOND
+    assert notes["clock"][2] != "first"  # an older runtime must not add this offset to its clock
+    machine.run(12)
+    assert NodeClock(SystemClock(), notes).read() == 625 * SECOND
+    (tmp_path / "boot").write_text("second\n")
+    machine.raw = machine.slewed = SECOND
+    machine.day += 100 * SECOND
+    assert NodeClock(SystemClock(), notes).read() == 726 * SECOND
+    assert NodeClock(SystemClock(), older).read() == 676 * SECOND

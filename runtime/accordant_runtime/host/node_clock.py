@@ -1,8 +1,8 @@
 """The clock behind `now`: it counts suspension, survives restarts, and never runs backwards.
 
-It is the machine's clock since boot plus an offset. A note in the store has that offset, so a
-restart within one boot continues the clock exactly. After a reboot only the wall clock knows how
-much time has passed, so the note also pairs a reading with the wall-clock time.
+It is the machine's unslewed clock since boot plus an offset. A note in the store has that offset,
+so a restart within one boot continues the clock exactly. After a reboot only the wall clock knows
+how much time has passed, so the note also pairs a reading with the wall-clock time.
 
 Steps that commit nothing use readings too. The note therefore reserves a second of readings, and is
 renewed before any later one leaves the node. If the wall clock does not put the node past the
@@ -19,7 +19,7 @@ from random import Random
 from typing import Any, Final, NamedTuple
 
 from accordant_runtime.contract import NANOSECONDS, Message
-from accordant_runtime.host.clocks import CLOCK
+from accordant_runtime.host.clocks import CLOCK, awake_ns, unslewed_ns
 from accordant_runtime.host.timers import Timers
 
 NOTE: Final = "clock"
@@ -27,14 +27,17 @@ RESERVED: Final = 1_000_000_000
 """Nanoseconds."""
 
 _BOOT_ID: Final = Path("/proc/sys/kernel/random/boot_id")
+_UNSLEWED: Final = "+raw"
+"""Ends the name of a boot. Without it, a note's offset is from the slewed CLOCK_BOOTTIME, which
+older runtimes use. They take the longer name for another boot, and continue by the wall clock."""
 
 
 class SystemClock:
     """The machine's clocks, in nanoseconds. A test can pass a subclass to `Host` as `clock`."""
 
     def elapsed(self) -> int:
-        """Return the time since boot, including suspension."""
-        return time.clock_gettime_ns(CLOCK)
+        """Return the time since boot, including suspension, and not slewed by NTP."""
+        return unslewed_ns()
 
     def wall(self) -> int:
         """Return the time since 1970."""
@@ -43,7 +46,7 @@ class SystemClock:
     def boot(self) -> str:
         """Return a name that changes whenever `elapsed` starts over; empty if there is none."""
         try:
-            return _BOOT_ID.read_text("ascii").strip()
+            return _BOOT_ID.read_text("ascii").strip() + _UNSLEWED
         except OSError:
             return ""
 
@@ -74,6 +77,9 @@ class NodeClock:
             self._offset = max(0, wall) - elapsed
             return
         anchor = _Anchor(*notes[NOTE])
+        if self._boot == anchor.boot + _UNSLEWED:  # continue from the older runtime's reading
+            reading, elapsed = time.clock_gettime_ns(CLOCK) + anchor.offset, system.elapsed()
+            anchor = anchor._replace(boot=self._boot, offset=reading - elapsed)
         if self._boot and self._boot == anchor.boot and elapsed + anchor.offset >= anchor.reading:
             self._offset = anchor.offset
             return
@@ -102,8 +108,8 @@ class NodeClock:
         return reading
 
     def asleep(self) -> float:
-        """Return by how many seconds this clock is ahead of the event loop's, for `Sleep`."""
-        return self._system.elapsed() / 1e9 - time.monotonic()
+        """Return the seconds of suspension that this clock has counted, for `Sleep`."""
+        return (self._system.elapsed() - awake_ns()) / 1e9
 
 
 class ClockedTimers(Timers):
