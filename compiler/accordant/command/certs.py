@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Callable
+from datetime import UTC, datetime
 
 from accordant_runtime.host.certificates import (
+    AUTHORITY,
     CertificateError,
+    expiry,
     make_admin,
     make_authority,
     make_client,
     make_node,
+    renew,
 )
 
 from accordant.errors import UsageError
@@ -23,6 +27,7 @@ def run(options: argparse.Namespace) -> int:
         "node": _node,
         "client": _client,
         "admin": _client,
+        "renew": _renew,
     }[options.what]
     try:
         make(options)
@@ -45,6 +50,7 @@ def _node(options: argparse.Namespace) -> None:
         hosts = {"hosts": options.host} if options.host else {}
         make_node(options.directory, name, days=options.days, **hosts)
         print(f"{options.directory / f'{name}.pem'}: the certificate of node {name}")
+        _note_limit(options, name)
 
 
 def _client(options: argparse.Namespace) -> None:
@@ -52,3 +58,22 @@ def _client(options: argparse.Namespace) -> None:
     for name in options.names:
         make(options.directory, name, days=options.days)
         print(f"{options.directory / f'{name}.pem'}: the certificate of {options.what} {name}")
+        _note_limit(options, name)
+
+
+def _renew(options: argparse.Namespace) -> None:
+    for name in sorted(options.names, key=lambda name: name != AUTHORITY):  # it limits the others
+        renew(options.directory, name, days=options.days)
+        end = expiry(options.directory, name)
+        print(f"{options.directory / f'{name}.pem'}: renewed until {end:%Y-%m-%d}")
+        _note_limit(options, name)
+
+
+def _note_limit(options: argparse.Namespace, name: str) -> None:
+    """Say so if the CA's expiry has taken more than a day off a certificate."""
+    end = expiry(options.directory, name)
+    if name != AUTHORITY and (end - datetime.now(UTC)).days < options.days - 1:
+        print(
+            f"  note: it expires with the CA, on {end:%Y-%m-%d}; "
+            f"`accordant certs renew {options.directory} ca {name}` extends both"
+        )

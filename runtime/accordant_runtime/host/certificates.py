@@ -2,8 +2,8 @@
 
 All keys are ECDSA P-256. A node's certificate names the node in a URI, which its peers check, and
 the host names and addresses at which clients find it, which clients check. A client's certificate
-has a URI of another kind, so that it never passes for a node's. Nothing that exists is ever
-overwritten.
+has a URI of another kind, so that it never passes for a node's. None outlives its CA. Only
+`renew` replaces a file, and it keeps the key.
 """
 
 from __future__ import annotations
@@ -17,9 +17,12 @@ from pathlib import Path
 from typing import Final
 
 from accordant_common.errors import AccordantError
+from accordant_common.files import rewrite
 from cryptography import x509
+from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric.types import CertificatePublicKeyTypes
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from accordant_runtime.host.config import TlsFiles
@@ -29,6 +32,7 @@ AUTHORITY: Final = "ca"
 DEFAULT_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
 DEFAULT_DAYS: Final = 3650
 
+_LATEST: Final = datetime.datetime(9999, 12, 31, tzinfo=datetime.UTC)
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}")
 _HOST: Final = re.compile(r"[A-Za-z0-9_*]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9_])?")
 
@@ -43,7 +47,7 @@ def make_authority(directory: Path, *, days: int = DEFAULT_DAYS) -> TlsFiles:
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "accordant authority")])
     identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
     certificate = (
-        _builder(name, name, key.public_key(), days)
+        _builder(name, key.public_key(), days, None)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_usage(signs=True), critical=True)
         .add_extension(identifier, critical=False)
@@ -89,6 +93,44 @@ def make_admin(directory: Path, name: str, *, days: int = DEFAULT_DAYS) -> None:
     _signed(directory, name, names, [ExtendedKeyUsageOID.CLIENT_AUTH], days)
 
 
+def renew(directory: Path, name: str, *, days: int = DEFAULT_DAYS) -> None:
+    """Replace `name`.pem by a certificate that differs only in its serial number and period.
+
+    The key stays, so one file changes. A renewed CA (`ca`) still verifies what it signed before.
+    """
+    authority, key = _authority(directory)
+    path = directory / f"{name if name == AUTHORITY else _checked(name)}.pem"
+    found = _certificates(path)
+    old = authority if name == AUTHORITY else found[0]
+    if not is_issuer(authority, old):
+        raise CertificateError(f"{path} was not signed by the CA in {directory}")
+    issuer = None if old is authority else authority
+    builder = _builder(old.subject, old.public_key(), days, issuer)
+    for extension in old.extensions:
+        builder = builder.add_extension(extension.value, extension.critical)
+    found[found.index(old)] = builder.sign(key, hashes.SHA256())
+    try:
+        rewrite(path, b"".join(one.public_bytes(serialization.Encoding.PEM) for one in found))
+    except OSError as error:
+        raise CertificateError(f"cannot write {path}: {error.strerror}") from None
+
+
+def expiry(directory: Path, name: str) -> datetime.datetime:
+    """Return when the certificate `name`.pem expires."""
+    if name == AUTHORITY:
+        return _authority(directory)[0].not_valid_after_utc
+    return _certificates(directory / f"{name}.pem")[0].not_valid_after_utc
+
+
+def is_issuer(authority: x509.Certificate, certificate: x509.Certificate) -> bool:
+    """Whether `authority` has signed `certificate`."""
+    try:
+        certificate.verify_directly_issued_by(authority)
+    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):
+        return False
+    return True
+
+
 def _signed(
     directory: Path,
     name: str,
@@ -101,7 +143,7 @@ def _signed(
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     identifier = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority_key.public_key())
     certificate = (
-        _builder(subject, authority.subject, key.public_key(), days)
+        _builder(subject, key.public_key(), days, authority)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(signs=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage(purposes), critical=False)
@@ -114,17 +156,24 @@ def _signed(
 
 
 def _builder(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, days: int
+    subject: x509.Name, key: CertificatePublicKeyTypes, days: int, issuer: x509.Certificate | None
 ) -> x509.CertificateBuilder:
+    """Begin a certificate that ends with its `issuer` at the latest; None is self-signed."""
     now = datetime.datetime.now(datetime.UTC)
+    limit = _LATEST if issuer is None else issuer.not_valid_after_utc
+    if limit <= now:
+        raise CertificateError(
+            f"the CA expired on {limit:%Y-%m-%d}; `accordant certs renew DIRECTORY ca` extends it"
+        )
+    end = min(limit, now + datetime.timedelta(days=min(days, (_LATEST - now).days)))
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
-        .issuer_name(issuer)
+        .issuer_name(subject if issuer is None else issuer.subject)
         .public_key(key)
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - datetime.timedelta(hours=1))  # clocks differ
-        .not_valid_after(now + datetime.timedelta(days=days))
+        .not_valid_after(end)
     )
 
 
@@ -157,9 +206,19 @@ def _host(host: str) -> x509.GeneralName:
         return x509.DNSName(host)
 
 
-def _authority(directory: Path) -> tuple[x509.Certificate, ec.EllipticCurvePrivateKey]:
+def _certificates(path: Path) -> list[x509.Certificate]:
     try:
-        certificate = x509.load_pem_x509_certificate((directory / f"{AUTHORITY}.pem").read_bytes())
+        return x509.load_pem_x509_certificates(path.read_bytes())
+    except OSError as error:
+        raise CertificateError(f"cannot read {path}: {error.strerror}") from None
+    except ValueError:
+        raise CertificateError(f"{path} is not a certificate in PEM format") from None
+
+
+def _authority(directory: Path) -> tuple[x509.Certificate, ec.EllipticCurvePrivateKey]:
+    """Return the CA that signs. While a CA is replaced, `ca.pem` holds others too."""
+    try:
+        trusted = x509.load_pem_x509_certificates((directory / f"{AUTHORITY}.pem").read_bytes())
         key = serialization.load_pem_private_key(
             (directory / f"{AUTHORITY}-key.pem").read_bytes(), password=None
         )
@@ -168,7 +227,7 @@ def _authority(directory: Path) -> tuple[x509.Certificate, ec.EllipticCurvePriva
             f"cannot read {error.filename}: {error.strerror}; `accordant certs init` creates the "
             "certificate authority"
         ) from None
-    except ValueError as error:
+    except (ValueError, TypeError) as error:  # the second, if the key is encrypted
         raise CertificateError(
             f"the certificate authority in {directory} cannot be used: {error}"
         ) from None
@@ -176,7 +235,10 @@ def _authority(directory: Path) -> tuple[x509.Certificate, ec.EllipticCurvePriva
         raise CertificateError(
             f"{directory / f'{AUTHORITY}-key.pem'} is not a key created by `certs init`"
         )
-    return certificate, key
+    own = [certificate for certificate in trusted if certificate.public_key() == key.public_key()]
+    if not own:
+        raise CertificateError(f"{AUTHORITY}-key.pem in {directory} does not match {AUTHORITY}.pem")
+    return max(own, key=lambda certificate: certificate.not_valid_after_utc), key
 
 
 def _write(

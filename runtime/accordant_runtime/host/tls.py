@@ -7,11 +7,13 @@ not do: it says where something is, not which node it is.
 from __future__ import annotations
 
 import ipaddress
+import re
+import socket
 import ssl
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Self, TypeVar, cast
 
 from accordant_runtime.contract import NodeId
 from accordant_runtime.host.config import Address, ConfigError, TlsFiles
@@ -25,24 +27,27 @@ CLIENT: Final = "client"
 ADMIN: Final = "admin"
 """The kinds of certificates."""
 
+_Context = TypeVar("_Context", bound=ssl.SSLContext)
+_REJECTED: Final = re.compile(r"ALERT_(\w*CERTIFICATE\w*|UNKNOWN_CA|DECRYPT_ERROR)$")
+
 
 def server_context(files: TlsFiles, node: NodeId) -> ssl.SSLContext:
     """Return the context with which a node listens; `ConfigError` if a file is no good."""
-    return _context(ssl.PROTOCOL_TLS_SERVER, files, node)
+    return configured(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), files, node)
 
 
 def dial_context(files: TlsFiles, node: NodeId) -> ssl.SSLContext:
     """Return the context with which a node dials; `ConfigError` if a file is no good."""
-    return _context(ssl.PROTOCOL_TLS_CLIENT, files, node)
+    return configured(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), files, node)
 
 
 def client_context(files: TlsFiles, name: str, kind: str = CLIENT) -> ssl.SSLContext:
     """Return the context of the client, administrator or node whose certificate is `name`.pem."""
-    return _context(ssl.PROTOCOL_TLS_CLIENT, files, name, kind)
+    return configured(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), files, name, kind)
 
 
-def _context(protocol: Any, files: TlsFiles, node: NodeId, kind: str = NODE) -> ssl.SSLContext:
-    context = ssl.SSLContext(protocol)
+def configured(context: _Context, files: TlsFiles, node: NodeId, kind: str = NODE) -> _Context:
+    """Load the CA and a certificate into a new context; `ConfigError` if a file is no good."""
     context.check_hostname = False  # whom the certificate is for is checked by `certified`
     context.verify_mode = ssl.CERT_REQUIRED
     context.minimum_version = ssl.TLSVersion.TLSv1_3
@@ -72,13 +77,61 @@ def check_certificate(
             with suppress(ssl.SSLWantReadError):
                 end.do_handshake()
     except ssl.SSLCertVerificationError as error:
-        raise ConfigError(f"{path} cannot be used: {error.verify_message}") from None
+        advice = "; see `accordant certs renew`" if "expired" in error.verify_message else ""
+        raise ConfigError(f"{path} cannot be used: {error.verify_message}{advice}") from None
     found = certified(client.getpeercert())
     if found != node:
         raise ConfigError(
             f"{path} is for {found or 'no node'}, but this node is {node}; `accordant certs node` "
             "creates certificates"
         )
+
+
+class Alerting(ssl.SSLContext):
+    """Stands for `context` on one accepted socket, and sends the alert of a failed handshake.
+
+    asyncio and uvloop close the socket without it, so the other end could not tell a rejected
+    certificate from a node that is stopping.
+    """
+
+    def __new__(cls, context: ssl.SSLContext, accepted: socket.socket) -> Self:
+        """Create an empty context; only `wrap_bio` is used."""
+        return super().__new__(cls, ssl.PROTOCOL_TLS_SERVER)
+
+    def __init__(self, context: ssl.SSLContext, accepted: socket.socket) -> None:
+        self._context, self._accepted = context, accepted
+
+    def wrap_bio(
+        self, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO, *more: Any, **options: Any
+    ) -> ssl.SSLObject:
+        """Return the server's end of the connection."""
+        end: Any = self._context.wrap_bio(incoming, outgoing, *more, **options)
+        handshake = end.do_handshake
+
+        def do_handshake() -> None:
+            try:
+                handshake()
+            except ssl.SSLError as error:
+                if error.errno == ssl.SSL_ERROR_SSL:
+                    with suppress(OSError):
+                        self._accepted.send(outgoing.read())
+                raise
+            del end.do_handshake  # it is a reference cycle
+
+        end.do_handshake = do_handshake
+        return cast(ssl.SSLObject, end)
+
+
+def rejection(error: BaseException | None) -> str | None:
+    """Return why the other end has rejected this one's certificate, if `error` is such an alert."""
+    found = _REJECTED.search(str(getattr(error, "reason", "")))
+    if found is None:
+        return None
+    if found[1] == "CERTIFICATE_EXPIRED":
+        return "it or its CA has expired; see `accordant certs renew`"
+    if found[1] in ("UNKNOWN_CA", "DECRYPT_ERROR"):
+        return "it is not signed by a CA that the node trusts"
+    return f"{found[1].lower().replace('_', ' ')}; see the node's log"
 
 
 def _load(path: Path, action: Any) -> None:
