@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from accordant_runtime.host.config import Address, ConfigError
 from accordant_runtime.host.host import Host
-from accordant_runtime.host.statistics import Distribution, MetricsServer, Statistics
+from accordant_runtime.host.statistics import Distribution, MetricsServer, Statistics, Variables
 from prometheus_client import CollectorRegistry, generate_latest
 
 from tests.host.clusters import bound, configure
@@ -82,3 +84,11 @@ def test_a_port_in_use_is_told() -> None:
         taken.listen()
         with pytest.raises(ConfigError, match=r"cannot listen at .* for metrics"):
             MetricsServer(CollectorRegistry(), Address("127.0.0.1", taken.getsockname()[1]))
+
+
+def test_an_integer_beyond_floats_is_infinite() -> None:
+    values = {"high": 2**1024, "low": -(2**4000), "small": 3}
+    code = SimpleNamespace(VARIABLES={name: name for name in values}, **values)
+    registry = CollectorRegistry()
+    registry.register(Variables(SimpleNamespace(role="Till", code=code)))
+    assert list(lines(registry).values()) == [math.inf, -math.inf, 3]

@@ -7,6 +7,7 @@ next to nothing that way, and it happens at every step.
 from __future__ import annotations
 
 import enum
+import math
 import socket
 from bisect import bisect_left
 from collections import defaultdict
@@ -157,8 +158,16 @@ class Variables:
             if isinstance(value, tuple):
                 value = getattr(value, "number", None)
             if isinstance(value, int):
-                variables.add_metric([name], value)
+                variables.add_metric([name], _sample(value))
         yield variables
+
+
+def _sample(value: int) -> float:
+    """Return an integer as Prometheus has it: a float, which is infinite if it is too large."""
+    try:
+        return float(value)
+    except OverflowError:
+        return math.inf if value > 0 else -math.inf
 
 
 def _counter(name: str, text: str, label: str, values: dict[str, int]) -> Metric:
