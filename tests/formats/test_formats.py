@@ -66,6 +66,13 @@ def test_a_log_is_one_by_the_standard() -> None:
     assert place["uri"] == "file:///elsewhere/b.accord"
 
 
+def test_a_message_has_no_placeholders_or_links() -> None:
+    text, escaped = r"{0} \[a](1)", r"{{0}} \\\[a\](1)"
+    outcome = Outcome("a.accord", "safety", "held", "failed", text, related=(Moment(text),))
+    (result,) = sarif_results(log(outcome))
+    assert result["message"] == result["relatedLocations"][0]["message"] == {"text": escaped}
+
+
 def test_cases_are_counted_and_remarks_are_not() -> None:
     text = junit(OUTCOMES)
     cases = junit_cases(text)

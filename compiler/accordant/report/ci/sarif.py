@@ -23,6 +23,8 @@ SCHEMA = (
 _ROOT = "ROOT"
 """The name by which places refer to the folder that their files are relative to."""
 
+_ESCAPES = str.maketrans({"{": "{{", "}": "}}", "[": r"\[", "]": r"\]", "\\": r"\\"})
+
 
 @dataclass(frozen=True, slots=True)
 class Rule:
@@ -89,7 +91,7 @@ def _result(
         "ruleId": outcome.rule,
         "ruleIndex": rules.index(outcome.rule),
         "level": level,
-        "message": {"text": clean(text)},
+        "message": _message(text),
         "partialFingerprints": {
             "claim/v1": clean(f"{outcome.suite}/{outcome.rule}/{outcome.name}"),
         },
@@ -105,9 +107,14 @@ def _result(
     return result
 
 
+def _message(text: str) -> dict[str, str]:
+    """Return a message in which nothing is read as a placeholder or a link (3.11.5, 3.11.6)."""
+    return {"text": clean(text).translate(_ESCAPES)}
+
+
 def _location(moment: Moment, default: Place, root: Path) -> dict[str, Any]:
     return {
-        "message": {"text": clean(moment.text)},
+        "message": _message(moment.text),
         "physicalLocation": _physical(moment.place or default, root),
     }
 
