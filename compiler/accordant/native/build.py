@@ -1,12 +1,13 @@
 """Compiling the C text of an instance, once for each text.
 
-The compiler is `cc`. Where there is none it is the one in the package `ziglang`, which
-`pip install ziglang` brings. What was compiled is kept beside the proofs.
+The compiler is the first that works of `cc`, `gcc`, `clang` and the package `ziglang`. What was
+compiled is kept beside the proofs.
 """
 
 from __future__ import annotations
 
 import ctypes
+import os
 import shutil
 import subprocess
 import sys
@@ -17,11 +18,13 @@ from functools import lru_cache
 from importlib.resources import files
 from importlib.util import find_spec
 from pathlib import Path
+from subprocess import PIPE
 
 from accordant.cache.keys import platform_name
 from accordant.cache.store import Store
 
 _FLAGS = ("-w", "-fPIC", "-pthread")
+_PROBE = "#include <pthread.h>\nint probe(void) { return pthread_self() != 0; }\n"
 
 
 class NoCompiler(Exception):
@@ -34,14 +37,27 @@ class TooLarge(NoCompiler):
 
 @lru_cache(maxsize=1)
 def compiler() -> tuple[str, ...] | None:
-    """Return the command of the C compiler; None if there is none."""
-    for name in ("cc", "gcc", "clang"):
-        found = shutil.which(name)
-        if found is not None:
-            return (found,)
+    """Return the command of the C compiler; None if there is none.
+
+    The last candidate is not probed: there is no alternative, and `load` reports its error.
+    """
+    programs: dict[str, tuple[str, ...]] = {}
+    for found in filter(None, map(shutil.which, ("cc", "gcc", "clang"))):
+        programs.setdefault(os.path.realpath(found), (found,))
+    candidates = list(programs.values())
     if find_spec("ziglang") is not None:
-        return (sys.executable, "-m", "ziglang", "cc")
-    return None
+        candidates.append((sys.executable, "-m", "ziglang", "cc"))
+    return next(filter(_works, candidates[:-1]), candidates[-1]) if candidates else None
+
+
+def _works(command: Sequence[str]) -> bool:
+    """Whether a compiler can build a library. macOS has a `cc` even without developer tools."""
+    with tempfile.TemporaryDirectory(prefix="accordant-") as own:
+        try:
+            _compile((*command, *_FLAGS), [_PROBE], Path(own) / "probe.so")
+        except NoCompiler:
+            return False
+    return True
 
 
 def load(texts: Sequence[str], quick: bool = False, level: str = "-O1") -> ctypes.CDLL:
@@ -87,7 +103,11 @@ def _compile(command: Sequence[str], texts: Sequence[str], library: Path) -> Non
         source.write_text(text, encoding="utf-8")
         made = source.with_suffix(".o")
         line = [*command, "-c", "-o", str(made), str(source)]
-        begun.append((made, subprocess.Popen(line, stderr=subprocess.PIPE, text=True)))
+        try:
+            process = subprocess.Popen(line, stdout=PIPE, stderr=PIPE, errors="replace")
+        except OSError as error:
+            raise NoCompiler(f"{command[0]} does not start: {error.strerror}") from None
+        begun.append((made, process))
     try:
         for _, process in begun:
             _, complaint = process.communicate()
@@ -97,7 +117,7 @@ def _compile(command: Sequence[str], texts: Sequence[str], library: Path) -> Non
             with process:
                 process.terminate()
     line = [*command, "-shared", "-o", str(library), *(str(made) for made, _ in begun)]
-    linked = subprocess.run(line, capture_output=True, text=True, check=False)
+    linked = subprocess.run(line, capture_output=True, errors="replace", check=False)
     _check(command, linked.returncode, linked.stderr)
 
 

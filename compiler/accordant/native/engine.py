@@ -8,7 +8,6 @@ processors.
 from __future__ import annotations
 
 import ctypes
-import os
 import tempfile
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
@@ -16,6 +15,8 @@ from enum import Enum
 from types import TracebackType
 from typing import IO, Self
 from weakref import finalize
+
+from accordant_common.cpus import usable_cpus
 
 from accordant.native.build import load
 from accordant.native.layout import WORD
@@ -48,7 +49,7 @@ class Limits:
 
     memory: int = 4 * _GIGABYTE
     states: int = 1 << 62
-    threads: int = field(default_factory=lambda: min(64, os.cpu_count() or 1))
+    threads: int = field(default_factory=lambda: min(64, usable_cpus()))
     kept: bool = False
     quick: bool = False
     width: int = 0
