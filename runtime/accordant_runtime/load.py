@@ -59,7 +59,7 @@ def load(path: ModuleLike, *, prefer_imported: bool = False) -> Module:
             raise LoadError(path.__name__, (_NOT_GENERATED,))
         if problems := conformance(path):
             raise LoadError(path.__name__, problems)
-        return cast(Module, path)
+        return _with_hints(path)
     file = locate(path)
     if file.suffix == ".accord":
         made = f"`accordant build {file}` makes a module of it, to be given here"
@@ -84,7 +84,23 @@ def load(path: ModuleLike, *, prefer_imported: bool = False) -> Module:
     if problems:
         sys.modules.pop(name, None)
         raise LoadError(str(path), problems)
-    return cast(Module, loaded)
+    return _with_hints(loaded)
+
+
+def _with_hints(module: ModuleType) -> Module:
+    """Make `module.Write("x")` point to `Write_`, if the spec declares a `Write` too.
+
+    Python takes the start of a `TypeError` about arguments from the function's qualified name, so
+    correct calls cost nothing more.
+    """
+    for table in ("ROLES", "RECORDS", "MESSAGES", "OUTPUTS", "REQUESTS"):
+        for name, class_ in getattr(module, table).items():
+            other = vars(module).get(name)
+            own = isinstance(other, type) and other.__module__ == module.__name__
+            if own and other is not class_ and "__init__" in vars(other):
+                hint = f"the spec's `{name}` is called `{class_.__name__}` in this module"
+                vars(other)["__init__"].__qualname__ = f"{hint}; {name}.__init__"
+    return cast(Module, module)
 
 
 def locate(module: ModuleLike) -> Path:

@@ -220,6 +220,51 @@ def build_names(protocol: checked.Protocol) -> Names:
     return Names(module, identities, cluster, members, fields, nodes, cases, buffers)
 
 
+def renamed(protocol: checked.Protocol) -> list[tuple[str, str, str]]:
+    """Return the kind, the spec's name and the module's name of what a collision has renamed.
+
+    These are the names that a program which uses the module writes.
+    """
+    given = build_names(protocol)
+    signatures = (
+        {message.name: "message" for message in protocol.messages}
+        | {request.name: "request" for request in protocol.requests}
+        | {output.name: "output" for output in protocol.outputs}
+    )
+    found, owners = [], {}
+
+    def compare(kind: str, written: str, usual: str, name: str, owner: str = "") -> None:
+        if name != usual:
+            found.append((kind, f"{owner}.{written}" if owner else written, name))
+
+    for key, name in given.module.given.items():
+        match key:
+            case ("signature", str(written)) if written not in signatures:
+                compare("question", written, names.camel_case(written), name)
+            case ("signature", str(written)):
+                compare(signatures[written], written, written, name)
+            case (str(kind), str(written)) if kind in ("type", "role"):
+                compare(kind, written, written, name)
+            case ("case", RecordType(name=written)):
+                compare("case", written, written, name)
+            case _:
+                continue
+        owners[name] = written
+    for class_, owner in owners.items():
+        for field, name in given.fields.get(class_, Scope()).given.items():
+            compare("field", str(field), str(field), name, owner)
+    for enum in protocol.enums:
+        for member in enum.members:
+            name = given.members[enum.name][member]
+            compare("member", member, names.upper_case(member), name, enum.name)
+    for owner, scope in (("", given.cluster), *given.nodes.items()):
+        for key, name in scope.given.items():
+            match key:
+                case (str(kind), str(written)) if kind in ("parameter", "shared", "variable"):
+                    compare(kind.replace("shared", "constant"), written, written, name, owner)
+    return found
+
+
 def _appended(role: checked.Role) -> set[str]:
     """Return the names of the list variables that the code of a role appends to."""
     return {
