@@ -73,7 +73,7 @@ def test_both_ends_check_certificates(tmp_path):
             with pytest.raises(AccessDenied, match="has the certificate of n1"):
                 await Channel.open(address, client_context(files, "root"), "n2")
             mixed = TlsFiles(files.ca, foreign.directory)
-            with pytest.raises(Unavailable, match="rejects this certificate"):
+            with pytest.raises(AccessDenied, match="rejects this certificate"):
                 await Channel.open(address, client_context(mixed, "root"))
             with pytest.raises(Unavailable, match="needs TLS"):
                 await Channel.open(address, None)
@@ -86,7 +86,7 @@ def test_without_tls_a_caller_on_another_machine_is_no_administrator(tmp_path, m
 
     async def main():
         async with node(tmp_path) as (_, address):
-            with pytest.raises(AccessDenied, match="--serve-clients"):
+            with pytest.raises(AccessDenied, match="only; use a certificate from"):
                 await Channel.open(address, None)
 
     asyncio.run(main())

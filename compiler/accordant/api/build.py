@@ -21,6 +21,7 @@ from accordant.check.growth import growing
 from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.emit import emit, module_name
 from accordant.emit.output import write_modules
+from accordant.emit.scopes import renamed
 from accordant.emit.upgrades import Previous, summary
 from accordant.errors import InternalError
 from accordant.frontend import Compiled, compile_within
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
 _Status: TypeAlias = Literal["written", "current", "stale", "unknown"]
 
 _STALE = "out of date: differs from the output of `accordant build`"
+_RENAMED = "{}: note: the {kind} `{name}` is called `{python}` in the module\n"
 _UNCHECKED = (
     "unknown: the code is up to date, but the time limit was reached before the header's "
     "statement on validation was checked; raise it with --timeout"
@@ -158,6 +160,7 @@ def _result(
     spec, notes, proved = one.source.path, _notes(one), proof is not None
     checks, late = module.validation.checks, module.validation.out_of_time
     outcomes = of_build(checks, str(path))
+    names = [{"kind": k, "name": n, "python": p} for k, n, p in renamed(one.protocol)]
     present = _read(path) if check else None
     if not check:
         status, text = "written", f"{path}: written{'' if proved else ', not proved'}\n"
@@ -165,6 +168,7 @@ def _result(
         text += "".join(f"  note: {limit}\n" for limit in (proof.limits if proof else ()))
         text += wording.of_build(checks, str(path), late) if proved else ""
         text += "".join(f"{spec}:{note['line']}: note: {note['message']}\n" for note in notes)
+        text += "".join(_RENAMED.format(spec, **name) for name in names)
     elif late and wording.without_statement(present or "") == wording.without_statement(
         module.text
     ):
@@ -187,7 +191,7 @@ def _result(
         source=module.text,
         proved=proved,
         checks=checks,
-        _views=Views(lambda: text, lambda: {**data, **more}, lambda: outcomes),
+        _views=Views(lambda: text, lambda: {**data, **more, "renamed": names}, lambda: outcomes),
     )
 
 

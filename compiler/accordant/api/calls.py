@@ -13,6 +13,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
+from accordant_common.cpus import usable_cpus
 from accordant_common.errors import AccordantError
 
 from accordant.api.result import Progress, Result
@@ -180,7 +181,7 @@ def sizes_of(option: str, value: Mapping[str, int] | str | None) -> dict[str, in
 
 def processes(jobs: int | None) -> int:
     """Return the number of processes: one per core by default."""
-    jobs = (os.cpu_count() or 1) if jobs is None else jobs
+    jobs = usable_cpus() if jobs is None else jobs
     check_integers(1, jobs=jobs)
     return jobs
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import argparse
-import os
 from collections.abc import Callable
 from pathlib import Path
+
+from accordant_common.cpus import usable_cpus
 
 from accordant.command.arguments import Parser
 from accordant.command.publish import add_publishing
@@ -27,9 +28,7 @@ def add_infer(
     parser.flag("--write", "write the invariants into the spec, after its properties")
     parser.seconds("--time", "time limit (default 300)", 300.0)
     parser.integer("--seed", "the random seed (default 0)", 0)
-    parser.count(
-        "--jobs", "number of parallel processes (default: one per core)", os.cpu_count() or 1
-    )
+    parser.count("--jobs", "number of parallel processes (default: one per core)", usable_cpus())
     parser.flag("--no-cache", "do not read or write the cache")
     parser.flag("--json", "print the result as JSON")
     add_publishing(parser)

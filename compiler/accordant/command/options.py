@@ -7,10 +7,11 @@ simulator, nor a simulation for the solver.
 from __future__ import annotations
 
 import argparse
-import os
 from collections.abc import Callable
 from importlib import import_module
 from pathlib import Path
+
+from accordant_common.cpus import usable_cpus
 
 from accordant import library
 from accordant.command.arguments import Parser, Version, amount, positive, report_option
@@ -195,7 +196,7 @@ def _proof_options(parser: Parser) -> None:
 
 
 def _jobs_option(parser: Parser, what: str) -> None:
-    parser.count("--jobs", f"{what} (default: one per core)", os.cpu_count() or 1)
+    parser.count("--jobs", f"{what} (default: one per core)", usable_cpus())
 
 
 def _build_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -358,7 +359,7 @@ def _certs_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser = commands.add_parser(
         "certs",
         help="create TLS certificates for nodes and clients",
-        description="Create TLS certificates. Existing files are never overwritten.",
+        description="Create TLS certificates. Only `renew` replaces existing files.",
     )
     kinds = parser.add_subparsers(required=True, metavar="WHAT", dest="what", parser_class=Parser)
     for what, text, several in (
@@ -366,6 +367,7 @@ def _certs_options(commands: argparse._SubParsersAction[Parser]) -> None:
         ("node", "create node certificates, signed by the CA", "NODE"),
         ("client", "create client certificates, signed by the CA", "CLIENT"),
         ("admin", "create administrator certificates, signed by the CA", "ADMIN"),
+        ("renew", "extend certificates, keeping their keys; `ca` names the CA", "NAME"),
     ):
         kind = kinds.add_parser(what, help=text, description=text[0].upper() + text[1:] + ".")
         kind.add_argument("directory", type=Path, metavar="DIRECTORY")

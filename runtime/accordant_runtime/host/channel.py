@@ -15,7 +15,7 @@ from accordant_runtime.contract import NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import Address
 from accordant_runtime.host.peers import HANDSHAKE_SECONDS, tune
-from accordant_runtime.host.tls import certified
+from accordant_runtime.host.tls import certified, rejection
 from accordant_runtime.wire import calls
 from accordant_runtime.wire.calls import AccessDenied, ClientError, Disconnected, Unavailable
 from accordant_runtime.wire.frames import FrameError, FrameReader
@@ -39,6 +39,7 @@ class Channel(asyncio.Protocol):
         self._ids = count(1)
         self._pending: dict[int, tuple[asyncio.Future[Any], Callable[[Any], None] | None]] = {}
         self._transport: asyncio.Transport
+        self._lost: Exception | None = None
         self.closed = asyncio.get_running_loop().create_future()
         self.welcome: dict[str, Any] = {}
 
@@ -68,6 +69,8 @@ class Channel(asyncio.Protocol):
             if isinstance(error, ssl.SSLCertVerificationError):
                 reason = error.verify_message
                 raise AccessDenied(f"the certificate of {where} is not trusted: {reason}") from None
+            if why := rejection(channel._lost):
+                raise AccessDenied(f"{where} rejects this certificate: {why}") from None
             if isinstance(error, Disconnected | ssl.SSLError | ConnectionResetError):
                 likely = "it has no TLS, or rejects this certificate" if tls else "it needs TLS"
                 raise Unavailable(
@@ -161,6 +164,7 @@ class Channel(asyncio.Protocol):
 
     def connection_lost(self, error: Exception | None) -> None:
         """Fail the operations in progress."""
+        self._lost = error
         text = f"lost the connection to {self._where}; a request in progress may have taken effect"
         self._fail(lambda: Disconnected(text))
         if not self.closed.done():

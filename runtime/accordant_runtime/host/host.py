@@ -41,6 +41,7 @@ from accordant_runtime.host.bridge import Bridge
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.copies import Copies
 from accordant_runtime.host.creation import open_data
+from accordant_runtime.host.credentials import Credentials
 from accordant_runtime.host.directory import effective
 from accordant_runtime.host.disks import Disks
 from accordant_runtime.host.drift import DriftMonitor
@@ -63,7 +64,6 @@ from accordant_runtime.host.sessions import Sessions
 from accordant_runtime.host.staging import Staging
 from accordant_runtime.host.statistics import MetricsServer, Statistics, Variables
 from accordant_runtime.host.steps import Steps
-from accordant_runtime.host.tls import check_certificate, dial_context, server_context
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
 from accordant_runtime.large import LARGE, large_parts
@@ -132,6 +132,7 @@ class Host:
         self.client_tls: ssl.SSLContext | None = None
         self._file = config
         self._tls = config.tls
+        self._credentials: Credentials | None = None
         self._data = data
         self._application: Application = NoApplication() if application is None else application
         self.bridge = Bridge(module, self._application)
@@ -187,7 +188,8 @@ class Host:
             self.fail(error)
 
     def reload(self) -> bool:
-        """Read the cluster file again. If it does not fit, log why, and return False."""
+        """Read the certificates and the cluster file again; False, logged, if one is unusable."""
+        usable = self._running and (self._credentials is None or self._credentials.reload())
         try:
             if self._running:
                 self.members.reload()
@@ -195,7 +197,7 @@ class Host:
         except ConfigError as error:
             self.logger.error("cluster file ignored", reason=str(error))
             return False
-        return self._running
+        return usable
 
     # --- life --------------------------------------------------------------------------------
 
@@ -227,10 +229,10 @@ class Host:
             check_addresses(self.config, has_tls=self._tls is not None)
         server_tls = dial_tls = None
         if self._tls is not None:
-            server_tls = server_context(self._tls, self.id)
-            dial_tls = dial_context(self._tls, self.id)
-            check_certificate(self._tls, self.id, server_tls, dial_tls)
-            self.client_tls = server_context(self._tls, self.id)
+            self._credentials = tls = Credentials(self._tls, self.id, self.logger)
+            server_tls, dial_tls, self.client_tls = tls.server, tls.dial, tls.clients
+            self.registry.register(tls)
+            tls.watch()
         listener = self._listener or bind(self.config.address)
         self._listener = listener
         module, options = self.module, self.options
@@ -478,6 +480,8 @@ class Host:
             self._peers = None
             await peers.close(abruptly=not graceful)
         await self._sessions.close()
+        if self._credentials is not None:
+            self._credentials.close()
         if self._listener is not None:
             self._listener.close()
         if self._metrics is not None:

@@ -34,7 +34,7 @@ from accordant_runtime.host.listening import tune as tune
 from accordant_runtime.host.peer import Limits, Peer
 from accordant_runtime.host.services import Receiver, Roster, Service
 from accordant_runtime.host.statistics import Statistics
-from accordant_runtime.host.tls import certified
+from accordant_runtime.host.tls import Alerting, certified
 from accordant_runtime.host.upgrade_peers import AGAIN, Dialects
 from accordant_runtime.wire.calls import CLIENT
 from accordant_runtime.wire.directory import DIRECTORY, Entry, decode_directory, encode_directory
@@ -620,7 +620,7 @@ class Peers:
         oldest.abort()
 
     async def _admit(self, connection: Connection, accepted: socket.socket, address: Any) -> None:
-        tls = self.server_tls
+        tls = self.server_tls and Alerting(self.server_tls, accepted)
         try:
             await self.loop.connect_accepted_socket(
                 partial(_same, connection),

@@ -86,10 +86,10 @@ class Sessions:
         elif access is None:
             error = AccessDenied("the certificate was not made by `accordant certs`")
         elif access == CLIENT and not host.options.serve_clients:
-            error = AccessDenied(
-                f"{host.id} serves administrators only; start it with --serve-clients "
-                "(`serve_clients=True`), or use a certificate from `accordant certs admin`"
-            )
+            advice = "use a certificate from `accordant certs admin`"
+            if said.get("spec"):  # a client of the protocol; the option grants no administration
+                advice = f"start it with --serve-clients (`serve_clients=True`), or {advice}"
+            error = AccessDenied(f"{host.id} serves administrators only; {advice}")
         elif access == CLIENT and len(self.open) >= MOST_SESSIONS:
             error = Unavailable(f"{host.id} has {MOST_SESSIONS} clients already")
         else:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import sqlite3
 from contextlib import suppress
@@ -35,6 +34,10 @@ class DirectoryLock:
     """
 
     def __init__(self, directory: Path) -> None:
+        try:
+            import fcntl  # here, so that commands without a node can import this module anywhere
+        except ImportError:
+            raise StorageError("nodes run on Linux and macOS; on Windows, use WSL") from None
         try:
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
             self._file = os.open(directory / LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)

@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from accordant_runtime.checking import Monitor
 from accordant_runtime.checking.trace import (
     Deviates,
     TraceVerdict,
 )
-from accordant_runtime.cluster.torture import Result
 
 from accordant.frontend import Compiled
 from accordant.report.html.document import Claim, Execution, Part, Picture, Tone
@@ -21,6 +20,9 @@ from accordant.report.html.runs import property_lines, said_of, spec_of, titled
 from accordant.report.html.step_log import Diary
 from accordant.report.text.deviations import places_in_spec
 from accordant.report.text.plurals import plural
+
+if TYPE_CHECKING:  # local clusters need POSIX, and `check-trace` does not
+    from accordant_runtime.cluster.torture import Result
 
 Data: TypeAlias = Mapping[str, Any]
 
