@@ -22,6 +22,7 @@ import math
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from decimal import Decimal
+from functools import cache
 from itertools import repeat
 from types import ModuleType
 from typing import Any, Final, TypeVar
@@ -67,7 +68,8 @@ _MAKERS: Final[Mapping[int, Callable[[Any], Any]]] = {
 _ATOMS: Final = frozenset({str, bytes, bool, type(None)})
 _BINARY: Final = (bytes, bytearray, memoryview)
 _ALWAYS_PLAIN: Final = (str, float, *_BINARY)
-_REQUIRED: Final = object()
+REQUIRED: Final = object()
+"""In place of the default of a field that has no constant one."""
 _C = TypeVar("_C", bound=type)
 
 
@@ -136,25 +138,40 @@ def register(class_: _C, name: str | None = None) -> _C:
     Needed only for a class that is defined in a function, shares its name and fields with another,
     or is to be encoded under `name`, for example its former one.
     """
-    fields = _fields(class_)
+    fields = fields_of(class_)
     if fields is None:
         raise PayloadError(
             f"a value of type `{class_.__qualname__}` cannot be a payload; use a dataclass, a "
             "msgspec struct, a dict or a list"
         )
-    name = name or class_.__qualname__.rpartition("<locals>.")[2]
+    name = name or _own_name(class_)
     _described[class_] = name, dict(sorted(fields.items()))
     _classes[name] = [class_, *(other for other in _classes.get(name, ()) if other is not class_)]
     return class_
 
 
-def _fields(class_: Any) -> dict[str, Any] | None:
+def _own_name(class_: type) -> str:
+    return class_.__qualname__.rpartition("<locals>.")[2]
+
+
+def name_of(class_: type) -> str:
+    """Return the name under which a class is encoded."""
+    return _described[class_][0] if class_ in _described else _own_name(class_)
+
+
+def named(name: str) -> Iterator[list[type]]:
+    """Yield the latest registered class of an encoded name, then the imported ones."""
+    yield _classes.get(name, [])[:1]
+    yield list(_imported(name))
+
+
+def fields_of(class_: Any) -> dict[str, Any] | None:
     """Return the fields of a class with their defaults; None if it cannot be a payload."""
     if issubclass(class_, enum.Enum):
         return {}
     if issubclass(class_, tuple) and hasattr(class_, "_fields"):
         defaults = getattr(class_, "_field_defaults", {})
-        return {name: defaults.get(name, _REQUIRED) for name in class_._fields}
+        return {name: defaults.get(name, REQUIRED) for name in class_._fields}
     if issubclass(class_, msgspec.Struct):
         names, given = class_.__struct_fields__, class_.__struct_defaults__
         padded = (msgspec.NODEFAULT,) * (len(names) - len(given)) + given
@@ -170,7 +187,7 @@ def _default(value: object, factory: Any) -> object:
     if factory in (list, dict, set, tuple, frozenset):
         return factory()
     missing = value is dataclasses.MISSING or value is msgspec.NODEFAULT
-    return _REQUIRED if missing or factory not in (None, dataclasses.MISSING) else value
+    return REQUIRED if missing or factory not in (None, dataclasses.MISSING) else value
 
 
 def _imported(name: str) -> Iterator[type]:
@@ -199,7 +216,7 @@ def _find(name: str, fits: Callable[[Any, Mapping[str, Any]], bool]) -> Any:
             return class_
     if (imported := _searched.get(name)) is None:
         imported = _searched[name] = list(_imported(name))
-    found = [c for c in imported if (fields := _fields(c)) is not None and fits(c, fields)]
+    found = [c for c in imported if (fields := fields_of(c)) is not None and fits(c, fields)]
     if len(found) > 1:  # a script that is also imported, as by `uvicorn.run("web:app")`
         found = [c for c in found if c.__module__ not in ("__main__", "__mp_main__")]
     if len(found) != 1:
@@ -212,7 +229,7 @@ def _instance(name: str, values: dict[str, Any]) -> object:
         return (
             not issubclass(class_, enum.Enum)
             and values.keys() <= fields.keys()
-            and all(field in values or given is not _REQUIRED for field, given in fields.items())
+            and all(field in values or given is not REQUIRED for field, given in fields.items())
         )
 
     class_ = _find(name, fits)
@@ -221,11 +238,36 @@ def _instance(name: str, values: dict[str, Any]) -> object:
     for field, given in _described[class_][1].items():
         if field not in values:
             values[field] = given.copy() if type(given) in (list, dict, set) else given
-    if issubclass(class_, tuple | msgspec.Struct):
-        return class_(**values)
-    instance = object.__new__(class_)  # `__post_init__` has run where the value was made
+    # The class's own constructor has run where the value was made.
+    if issubclass(class_, tuple):
+        return tuple.__new__(class_, [values[field] for field in class_._fields])
+    instance = blank(class_)
+    assign = _set_field if issubclass(class_, msgspec.Struct) else object.__setattr__
     for field, value in values.items():
-        object.__setattr__(instance, field, value)
+        assign(instance, field, value)
+    return instance
+
+
+def _set_field(struct: object, field: str, value: object) -> None:
+    getattr(type(struct), field).__set__(struct, value)
+
+
+def blank(class_: Any) -> Any:
+    """Return an instance whose fields are yet to be set, without running the class's code."""
+    if issubclass(class_, msgspec.Struct):
+        return msgspec.Struct.__copy__(_blank_struct(class_))  # type: ignore[attr-defined]
+    return object.__new__(class_)
+
+
+@cache
+def _blank_struct(class_: Any) -> object:
+    """Every constructor of msgspec calls `__post_init__`, so a subclass without it stands in."""
+    fields: dict[str, Any] = {name: [] for name in class_.__struct_fields__}
+    if not hasattr(class_, "__post_init__"):
+        return class_(**fields)
+    overrides = {"__post_init__": lambda _: None, "__module__": class_.__module__}
+    instance = type(class_)("Blank", (class_,), overrides)(**fields)
+    vars(object)["__class__"].__set__(instance, class_)
     return instance
 
 
@@ -298,7 +340,7 @@ def decode(data: bytes) -> Any:
     _searched.clear()
     try:
         return _read(data)
-    except Exception as error:  # a class's own `__hash__` or `__post_init__` may raise anything
+    except Exception as error:  # a class's own `__hash__` may raise anything
         raise PayloadError(f"not a payload: {type(error).__name__}: {error!s:.200}") from None
 
 

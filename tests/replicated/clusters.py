@@ -12,6 +12,7 @@ import pytest
 from accordant_runtime import HostError, replicated
 from accordant_runtime.replicated import object_service
 from accordant_runtime.replicated.proxy import Runner
+from accordant_runtime.storage.directory import StorageError
 
 from benchmarks.kv.systems import free_ports
 
@@ -46,7 +47,7 @@ class Replicas(dict[str, Any]):
             del self[id]
             runner = self.runners.pop(id)
             if kill:
-                runner.host.kill()
+                runner.host.fail(StorageError("killed"))  # unlike `kill`, so that nothing is stored
             await runner.__aexit__()
 
     def code(self, id: str) -> Any:
@@ -63,10 +64,10 @@ class Replicas(dict[str, Any]):
         await self.stop(id)
         return str(failed.value)
 
-    async def refusal(self, class_: Any, id: str) -> str:
+    async def refusal(self, class_: Any, id: str, **options: Any) -> str:
         """Start a node that fails on entry or soon after, and return why."""
         try:
-            await self.start(class_, id)
+            await self.start(class_, id, **options)
         except HostError as error:
             return str(error)
         return await self.failure(id)

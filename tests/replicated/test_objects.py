@@ -196,11 +196,13 @@ def test_random_replicas_all_stop_and_are_repaired_from_one(tmp_path: Path) -> N
         await nodes.start(Gambling)
         await nodes["s1"].keep("safe")
         await asyncio.gather(nodes["s1"].add(), return_exceptions=True)
+        chosen = nodes.runners["s2"].service
         for id in nodes.cluster:
             assert "diverged" in await nodes.failure(id)
+        n = chosen.machine.instance.n
         await nodes.start(Counter, repair_from="s2")
         await until(lambda: all(nodes.code(id).base for id in nodes))
-        assert [await one.add() for one in nodes.values()] == [2, 3, 4]
+        assert [await one.add() for one in nodes.values()] == [n + 1, n + 2, n + 3]
         await nodes.stop()
         await nodes.start(Counter)
         assert [await one.kept for one in nodes.values()] == [["safe"]] * 3

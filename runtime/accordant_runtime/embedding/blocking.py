@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import math
+import os
 import threading
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, suppress
-from typing import Any, Self, TypeVar, cast
+from time import monotonic
+from typing import Any, Final, Self, TypeVar, cast
 
 from accordant_runtime.contract import Message
 from accordant_runtime.embedding.endpoint import TIMEOUT, Endpoint, Outputs
@@ -15,6 +18,26 @@ from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
 
 T = TypeVar("T")
+
+GRACE: Final = 0.25
+"""Seconds after a timeout for which a thread waits for the event loop's more precise error."""
+FORKED: Final = "{} belongs to the process that opened it; open it after the fork"
+
+
+def wait(
+    future: concurrent.futures.Future[T], loop: asyncio.AbstractEventLoop, timeout: float | None
+) -> bool:
+    """Wait for work on another thread's loop, and cancel it if that stops. False if it is late."""
+    deadline = math.inf if timeout is None else monotonic() + max(timeout, 0) + GRACE
+    while not future.done():
+        if (left := deadline - monotonic()) <= 0:
+            return False
+        with suppress(TimeoutError, concurrent.futures.CancelledError):
+            future.exception(min(left, 1))
+        if not loop.is_running():
+            with suppress(RuntimeError):  # the loop is closed
+                future.cancel()
+    return True
 
 
 class Blocking:
@@ -26,7 +49,7 @@ class Blocking:
 
     def request(self, request: Message, *, timeout: float | None = TIMEOUT) -> bool:
         """Submit a request; see `Endpoint.request`."""
-        return self.run(lambda: self._endpoint.request(request, timeout=timeout))
+        return self.run(lambda: self._endpoint.request(request, timeout=timeout), timeout)
 
     def call(
         self,
@@ -41,14 +64,15 @@ class Blocking:
         return self.run(
             lambda: self._endpoint.call(
                 request, answer, where=where, timeout=timeout, wait_if_ignored=wait_if_ignored
-            )
+            ),
+            timeout,
         )
 
     def outputs(
         self, *kinds: type, timeout: float | None = None, **options: Any
     ) -> BlockingOutputs:
         """Return an iterator over outputs, which waits at most `timeout` seconds for each."""
-        outputs = self.do(lambda: self._endpoint.outputs(*kinds, **options))
+        outputs = self.do(lambda: self._endpoint.outputs(*kinds, **options), timeout)
         return BlockingOutputs(self, outputs, timeout)
 
     @property
@@ -56,19 +80,32 @@ class Blocking:
         """Whether the event loop runs."""
         return self._endpoint.loop is not None and self._endpoint.loop.is_running()
 
-    def do(self, action: Callable[[], T]) -> T:
+    def do(self, action: Callable[[], T], timeout: float | None = None) -> T:
         """Call a function on the event loop, and return its result."""
 
         async def work() -> T:
             return action()
 
-        return self.run(work)
+        return self.run(work, timeout)
 
-    def run(self, work: Callable[[], Awaitable[T]]) -> T:
-        """Await something on the event loop, and return its result."""
+    def run(self, work: Callable[[], Awaitable[T]], timeout: float | None = None) -> T:
+        """Await something on the event loop, and return its result.
+
+        The work has to observe `timeout` itself. This enforces it if the event loop is stalled.
+        """
+        future = self._begin(work)
+        try:
+            return self._result(future, timeout)
+        finally:
+            with suppress(RuntimeError):  # the loop is closed
+                future.cancel()  # after a timeout or Ctrl-C
+
+    def _begin(self, work: Callable[[], Awaitable[T]]) -> concurrent.futures.Future[T]:
         loop = self._endpoint.loop
         if loop is None or not self.running:
             raise RequestError(f"{self.id} is not open")
+        if self._endpoint.process != os.getpid():
+            raise RequestError(FORKED.format(self.id))
         if asyncio._get_running_loop() is loop:
             raise RequestError(
                 f"a blocking call would stall the event loop of {self.id}; use await"
@@ -77,17 +114,18 @@ class Blocking:
         async def awaited() -> T:
             return await work()
 
-        future = asyncio.run_coroutine_threadsafe(awaited(), loop)
-        try:
-            while not concurrent.futures.wait([future], timeout=1).done and not future.done():
-                if not self.running:
-                    future.cancel()
-            return future.result()
-        except concurrent.futures.CancelledError:
-            raise RequestError(f"{self.id} was closed during the call") from None
-        finally:
-            with suppress(RuntimeError):  # the loop is closed
-                future.cancel()  # after Ctrl-C
+        return asyncio.run_coroutine_threadsafe(awaited(), loop)
+
+    def _result(self, future: concurrent.futures.Future[T], timeout: float | None) -> T:
+        assert self._endpoint.loop is not None
+        if not wait(future, self._endpoint.loop, timeout):
+            raise TimeoutError(
+                f"the event loop of {self.id} did not respond within {timeout:g} s; a request may "
+                "still take effect"
+            )
+        if future.cancelled():
+            raise RequestError(f"{self.id} was closed during the call")
+        return future.result()
 
 
 class BlockingOutputs:
@@ -96,12 +134,23 @@ class BlockingOutputs:
     def __init__(self, owner: Blocking, outputs: Outputs, timeout: float | None) -> None:
         self._owner, self._timeout = owner, timeout
         self._outputs: Any = outputs
+        self._pending: concurrent.futures.Future[Any] | None = None
 
     def __iter__(self) -> Self:
         return self
 
     def __next__(self) -> Any:
-        found = self._owner.run(self._next) if self._owner.running else None
+        if not self._owner.running:
+            raise StopIteration
+        # A wait that is given up is resumed, or the output that it gets would be lost.
+        future = self._pending = self._pending or self._owner._begin(self._next)
+        try:
+            found = self._owner._result(future, self._timeout)
+        except BaseException as error:
+            if future.cancelled() or (future.done() and future.exception() is error):
+                self._pending = None
+            raise
+        self._pending = None
         if found is None:
             raise StopIteration
         return found
@@ -124,7 +173,7 @@ class BlockingOutputs:
 
     def close(self) -> None:
         """End the iteration."""
-        if self._owner.running:
+        if self._owner.running and self._owner._endpoint.process == os.getpid():
             self._owner.do(self._outputs.close)
 
 
@@ -154,6 +203,8 @@ class BlockingClient(Blocking):
 
     def close(self) -> None:
         """Close the connection, and end the thread."""
+        if self._endpoint.process != os.getpid():
+            return
         if self._endpoint.loop is not None:
             with suppress(RuntimeError):  # it is closed already
                 self._endpoint.loop.call_soon_threadsafe(self._closing.set)

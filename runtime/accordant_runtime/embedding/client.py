@@ -7,6 +7,7 @@ depends on the protocol.
 from __future__ import annotations
 
 import asyncio
+import os
 import weakref
 from collections import deque
 from contextlib import suppress
@@ -101,7 +102,7 @@ class Client(Endpoint):
         self.closed = False
 
     async def __aenter__(self) -> Self:
-        self.loop, self.closed = asyncio.get_running_loop(), False
+        self.loop, self.process, self.closed = asyncio.get_running_loop(), os.getpid(), False
         try:
             async with asyncio.timeout(self._timeout):
                 await self.channel()

@@ -43,6 +43,8 @@ class Endpoint(ABC):
     module: Any
     loop: asyncio.AbstractEventLoop | None = None
     """The event loop that it runs on, once it is open."""
+    process = 0
+    """The id of the process that opened it."""
 
     async def request(self, request: Message, *, timeout: float | None = TIMEOUT) -> bool:
         """Submit a request. Return whether a handler took it, once that step is durable."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Awaitable, Mapping
 from dataclasses import replace
 from inspect import isawaitable, iscoroutine, iscoroutinefunction
@@ -122,7 +123,7 @@ class EmbeddedNode(Endpoint):
         if self.loop is not None:
             raise HostError(f"{self.id} was started already; call `start` again")
         await self.host.start()
-        self.loop = asyncio.get_running_loop()
+        self.loop, self.process = asyncio.get_running_loop(), os.getpid()
         self._watcher = asyncio.create_task(self._watch())
         try:
             await asyncio.sleep(0)  # the stored outputs are delivered, and the first step is taken

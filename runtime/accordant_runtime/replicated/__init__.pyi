@@ -1,4 +1,5 @@
-from accordant_runtime.replicated.classes import now, read, version
+from accordant_runtime.replicated.classes import read, version
+from accordant_runtime.replicated.determinism import now, random, uuid4
 from accordant_runtime.replicated.errors import (
     ClassError,
     LeaseLost,
@@ -23,7 +24,9 @@ __all__ = [
     "blocking",
     "host",
     "now",
+    "random",
     "read",
     "start",
+    "uuid4",
     "version",
 ]

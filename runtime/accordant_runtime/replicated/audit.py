@@ -8,6 +8,7 @@ digests, and must reach the same state when it replays the log, which it may do 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 from typing import Final, TypeAlias
@@ -15,7 +16,10 @@ from typing import Final, TypeAlias
 import msgspec
 from accordant_common.files import write_atomically
 
+from accordant_runtime.payloads import PayloadError, encode
 from accordant_runtime.replicated.objects import ObjectMachine
+from accordant_runtime.replicated.shapes import ATOMS
+from accordant_runtime.replicated.watch import survey
 
 Digests: TypeAlias = dict[str, tuple[bytes, bool]]
 """By attribute: the digest of its value, and whether `__init__` creates it."""
@@ -32,15 +36,45 @@ class Record(msgspec.Struct):
     time: int = 0
     digests: Digests = {}
     diverged: str = ""  # why the replica was stopped
+    changed: dict[str, bool] = {}  # see `Class.changed`
+    code: bytes = b""  # the fingerprint of the class; empty if the digests are those of payloads
 
 
-def digests(machine: ObjectMachine) -> Digests:
-    """Return the digests of an object; `PayloadError` if it cannot be encoded."""
+def record_of(machine: ObjectMachine, code: bytes) -> Record:
+    """Return the record of an object; `PayloadError` if it cannot be encoded."""
     class_ = machine.class_
     saved = class_.save(machine.instance, comparing=True)
-    return {
-        name: (sha256(one).digest()[:16], name in class_.initial) for name, one in saved.items()
-    }
+    digests = {name: (_digest(one), name in class_.initial) for name, one in saved.items()}
+    changed = class_.changed(saved, comparing=True)
+    return Record(machine.index, machine.time, digests, "", changed, code)
+
+
+def _digest(data: bytes) -> bytes:
+    return sha256(data).digest()[:16]
+
+
+def replayed(machine: ObjectMachine, record: Record) -> list[str]:
+    """Return the attributes in which an object differs from its record of the same index.
+
+    Raises `PayloadError` if it cannot be encoded, or if its class ignores recorded data.
+    """
+    class_ = machine.class_
+    class_.check_takes(record.changed)
+    found = record_of(machine, b"").digests
+    if not record.code:  # such digests can be reproduced for trees of built-in containers only
+        attributes = class_.attributes(machine.instance)
+        trees = survey(attributes.values()).is_tree
+        for name in attributes.keys() & record.digests.keys():
+            found[name] = record.digests[name]
+            with suppress(PayloadError):
+                if (trees or type(attributes[name]) in ATOMS) and _is_built_in(attributes[name]):
+                    found[name] = _digest(encode(attributes[name], keep_order=True)), True
+    gone = class_.dropped - class_.declared
+    return [name for name in differences(record.digests, found) if name not in gone]
+
+
+def _is_built_in(value: object) -> bool:
+    return survey([value]).kinds <= {list, dict, set, tuple, frozenset}
 
 
 def differences(one: Digests, other: Digests) -> list[str]:
@@ -54,17 +88,14 @@ def read_record(path: Path) -> Record:
     """Return the stored record. It is not synced, so a power failure may have left none."""
     try:
         return msgspec.msgpack.decode(path.read_bytes(), type=Record)
-    except (FileNotFoundError, ValueError):
+    except (FileNotFoundError, ValueError, msgspec.DecodeError):
         return Record()
 
 
-def write_record(path: Path, record: Record) -> None:
-    """Replace the stored record; raises `OSError`."""
+def write(path: Path, data: bytes, *, durable: bool) -> None:
+    """Replace a file in the service's directory; raises `OSError`."""
     path.parent.mkdir(mode=0o700, exist_ok=True)
-    data = msgspec.msgpack.encode(record)
-    write_atomically(
-        path, data, mode=0o600, name=path.with_suffix(".new"), durable=bool(record.diverged)
-    )
+    write_atomically(path, data, mode=0o600, name=path.with_suffix(".new"), durable=durable)
 
 
 class Audit:

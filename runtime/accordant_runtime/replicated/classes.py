@@ -4,21 +4,22 @@ from __future__ import annotations
 
 import inspect
 from collections import deque
-from collections.abc import Callable, Mapping
-from contextvars import ContextVar
-from functools import cached_property
+from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import cached_property, lru_cache
+from inspect import Parameter
 from types import MemberDescriptorType
-from typing import Any, Final, TypeVar
+from typing import Any, TypeAlias, TypeVar
 
 from accordant_runtime.payloads import PayloadError
-from accordant_runtime.replicated import state
+from accordant_runtime.replicated import determinism, shapes, source, state
+from accordant_runtime.replicated.determinism import now as now
 from accordant_runtime.replicated.errors import ClassError
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 _C = TypeVar("_C", bound=type)
 
-TIME: Final[ContextVar[int]] = ContextVar("time")
-"""The log's time in milliseconds, while a method runs."""
+Parameters: TypeAlias = tuple[tuple[str, int, bool], ...]
+"""Of a method: the name and kind of each parameter, and whether it has a default."""
 
 
 def read(method: _F) -> _F:
@@ -43,22 +44,40 @@ def version(number: int, *, previous: Callable[[], object] | None = None) -> Cal
     return mark
 
 
-def now() -> float:
-    """Return the log's time in seconds since 1970. In a write, it is the same on all replicas."""
+@lru_cache(4096)
+def mismatch(parameters: Parameters, positional: int, named: tuple[str, ...]) -> str | None:
+    """Return why a method does not take so many arguments and these keywords, if it does not."""
+    kinds: Any = type(Parameter.VAR_KEYWORD)
+    signature = inspect.Signature(
+        [
+            Parameter(name, kinds(kind), default=None if optional else Parameter.empty)
+            for name, kind, optional in parameters
+        ]
+    )
     try:
-        return TIME.get() / 1000
-    except LookupError:
-        raise RuntimeError("`now` is only for the methods of a replicated object") from None
+        signature.bind(*range(positional), **dict.fromkeys(named))
+    except TypeError as error:
+        return str(error)
+    return None
+
+
+def _parameters(method: Any) -> Parameters:
+    try:
+        found = inspect.signature(method, follow_wrapped=False).parameters.values()
+    except (TypeError, ValueError):  # written in C
+        return ("a", int(Parameter.VAR_POSITIONAL), False), ("k", int(Parameter.VAR_KEYWORD), False)
+    return tuple((one.name, int(one.kind), one.default is not one.empty) for one in found)
 
 
 class Class:
     """One version of a class. `make` returns an instance in its initial state.
 
     `writes` are its methods that go through the log, `reads` those that do not, and `values` its
-    public attributes and properties. `initial` are the attributes of a new instance.
+    public attributes and properties. `initial` are the attributes of a new instance, and `declared`
+    all that the class's code provides for. Those in `dropped` may be missing from it.
     """
 
-    def __init__(self, make: Callable[[], Any]) -> None:
+    def __init__(self, make: Callable[[], Any], dropped: Collection[str] = ()) -> None:
         if not callable(make):
             raise ClassError(f"pass a class, or a function that returns an instance, not {make!r}")
         try:
@@ -69,13 +88,13 @@ class Class:
             ) from None
         except ValueError:
             pass  # a built-in class, refused below
-        self.make = make
+        self.make, self.dropped = make, frozenset(dropped)
         sample = make()
-        kind = type(sample)
+        self.kind = kind = type(sample)
         self.name = kind.__name__
         if isinstance(sample, dict | list | set | deque | bytearray):
             raise ClassError(f"{self.name} is a container; keep the container in an attribute")
-        members = {n: one for base in kind.__mro__[-2::-1] for n, one in vars(base).items()}
+        members = source.members(kind)
         self._slots = [n for n, one in members.items() if isinstance(one, MemberDescriptorType)]
         self.version, self.previous = members.get("__replicated_version__", (1, None))
         self.migrates = self.version > 1 and "upgrade" in members
@@ -84,8 +103,11 @@ class Class:
         self.reads, self.writes = set[str](), set[str]()
         for name, member in members.items():
             self._add(name, member)
+        self.declared = self.initial.union(self._slots, shapes.declared(kind))
+        self.values |= {n for n in self.declared if n[0] != "_"} - self.reads - self.writes
+        self.methods = {n: _parameters(getattr(sample, n)) for n in self.reads | self.writes}
         try:
-            self.save(sample)
+            self._new = {mode: self.save(sample, comparing=mode) for mode in (False, True)}
         except PayloadError as error:
             raise ClassError(f"{self.name}: {error}") from None
 
@@ -115,43 +137,79 @@ class Class:
         slots = {name: getattr(instance, name) for name in self._slots if hasattr(instance, name)}
         return {**getattr(instance, "__dict__", {}), **slots}
 
+    def hazards(self) -> list[tuple[str, str, str]]:
+        """Return where the methods that change the state use a clock or randomness."""
+        members = source.members(self.kind)
+        outside = {f for n in self.reads | self.values for f in source.functions(members.get(n))}
+        return determinism.hazards([f for f in source.methods(self.kind) if f not in outside])
+
     def save(self, instance: object, *, comparing: bool = False) -> dict[str, bytes]:
         """Encode each attribute; one that was deleted is empty. Raises `PayloadError`."""
-        return dict.fromkeys(self.initial, b"") | state.save(
-            self.attributes(instance), comparing=comparing
+        saved = state.save(self.attributes(instance), comparing=comparing, owner=instance)
+        return saved | dict.fromkeys(sorted(self.initial - saved.keys()), b"")
+
+    def changed(self, saved: Mapping[str, bytes], *, comparing: bool = False) -> dict[str, bool]:
+        """Return whether each declared attribute among those saved differs from a new object's."""
+        new = self._new[comparing]
+        return {name: one != new.get(name) for name, one in saved.items() if name in self.declared}
+
+    def check_takes(self, changed: Mapping[str, bool]) -> None:
+        """Raise `PayloadError` if data that other code has `changed` would be ignored by this."""
+        lost = {name for name in changed if changed[name]} - self.declared - self.dropped
+        if lost:
+            raise PayloadError(self.advice(lost))
+
+    def advice(self, lost: Iterable[str]) -> str:
+        """Return what to do about attributes with data that this class lacks."""
+        names = sorted(lost)
+        return (
+            f"{self.name} no longer has `{'`, `'.join(names)}`, in which there is data. Use the "
+            "previous code, and convert the data in the `upgrade` method of a new version; or "
+            f"start with `drop_attributes={names}` to delete it"
         )
 
-    def restore(self, saved: Mapping[str, bytes]) -> Any:
-        """Return a saved instance. Attributes that were added since have their initial values."""
-        instance = self._with(state.restore({name: one for name, one in saved.items() if one}))
-        for name in self.initial:
-            if saved.get(name) == b"":
-                object.__delattr__(instance, name)
+    def restore(self, saved: Mapping[str, bytes], changed: Mapping[str, bool] | None = None) -> Any:
+        """Return a saved instance. Attributes that were added since have their initial values.
+
+        Those that were removed are left out, if they have not `changed`; else `PayloadError`.
+        """
+        if changed is None:  # in format 1: an unused attribute beside a new one was renamed
+            renamed = any(not name.isupper() for name in self.declared - saved.keys())
+            changed = {n: True for n in saved if renamed and not source.may_use(self.kind, n)}
+        self.check_takes(changed)
+        gone = self.dropped.union(changed) - self.declared
+        instance = self.make()
+        present = {name: one for name, one in saved.items() if one}
+        try:
+            found = state.restore({n: one for n, one in present.items() if n not in gone}, instance)
+        except PayloadError:
+            if gone.isdisjoint(present):
+                raise
+            found = state.restore(present, instance)  # others refer to their values
+        for name in self.initial.intersection(saved):
+            object.__delattr__(instance, name)
+        for name, value in found.items():
+            if name not in gone:
+                shapes.assign(instance, name, value)
         return instance
 
     def upgraded(self, old: object, previous: Class) -> Any:
         """Return the instance that succeeds one of the previous version."""
-        if not self.migrates:
-            return self._with(previous.attributes(old))
         instance = self.make()
-        instance.upgrade(old)
-        return instance
-
-    def _with(self, attributes: Mapping[str, object]) -> Any:
-        instance = self.make()
-        for name, value in attributes.items():
-            if name in self._slots:
-                object.__setattr__(instance, name, value)
-            elif hasattr(instance, "__dict__"):
-                vars(instance)[name] = value
+        if self.migrates:
+            instance.upgrade(old)
+            return instance
+        for name, value in previous.attributes(old).items():
+            if name in self._slots or hasattr(instance, "__dict__"):
+                shapes.assign(instance, name, value)
         return instance
 
 
-def versions(make: Callable[[], object]) -> dict[int, Class]:
+def versions(make: Callable[[], object], dropped: Collection[str] = ()) -> dict[int, Class]:
     """Return a class and its earlier versions by number, the newest first."""
-    chain = [Class(make)]
+    chain = [Class(make, dropped)]
     while (previous := chain[-1].previous) is not None:
-        chain.append(Class(previous))
+        chain.append(Class(previous, dropped))
         if chain[-1].version >= chain[-2].version:
             raise ClassError(f"{chain[-2].name} needs a higher version than {chain[-1].name}")
     return {one.version: one for one in chain}

@@ -9,6 +9,7 @@ from typing import Any, Final
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.payloads import PayloadError, decode, encode
+from accordant_runtime.replicated import state
 from accordant_runtime.storage.directory import StorageError
 
 _RESULT: Final = b"r"
@@ -24,7 +25,7 @@ class Uncertain(AccordantError):
 
 
 class RemoteError(AccordantError):
-    """A method raised an exception whose class this process lacks."""
+    """A method raised an exception whose class this process lacks, or one like `SystemExit`."""
 
 
 class ClassError(AccordantError, TypeError):
@@ -42,18 +43,19 @@ class ReplicaError(StorageError):
 def returned(value: object) -> bytes:
     """Return the reply for a result."""
     try:
-        return _RESULT + encode(value, keep_order=True)
-    except PayloadError as error:
-        return raised(PayloadError(f"the method was executed, but its result is lost: {error}"))
+        return _RESULT + state.dumps(value)
+    except (PayloadError, MemoryError) as error:
+        reason = str(error) or "out of memory"
+        return raised(PayloadError(f"the method was executed, but its result is lost: {reason}"))
 
 
-def raised(error: Exception) -> bytes:
+def raised(error: BaseException) -> bytes:
     """Return the reply for an exception. Parts that are not payloads are replaced or left out."""
     place, frame = "", error.__traceback__
     while frame is not None:
         place, frame = f"{frame.tb_frame.f_code.co_filename}:{frame.tb_lineno}", frame.tb_next
     kind = type(error)
-    arguments = [one if _is_payload(one) else ascii(one) for one in error.args]
+    arguments = [one if _is_payload(one) else _shown(one) for one in error.args]
     fields = {name: one for name, one in vars(error).items() if _is_payload(one)}
     name = [kind.__module__, kind.__qualname__]
     place = place.encode(errors="replace").decode()
@@ -63,14 +65,21 @@ def raised(error: Exception) -> bytes:
 def _is_payload(value: object) -> bool:
     try:
         return bool(encode([[value]]))  # as deep as it will be nested
-    except PayloadError:
+    except Exception:
         return False
+
+
+def _shown(value: object) -> str:
+    try:
+        return ascii(value)
+    except Exception:  # a faulty `__repr__`, or too long an integer
+        return object.__repr__(value)
 
 
 def outcome(reply: bytes) -> Any:
     """Return the result in a reply, or raise its exception."""
     if reply[:1] == _RESULT:
-        return decode(reply[1:])
+        return state.loads(reply[1:])
     (module, name), arguments, fields, place = decode(reply[1:])
     error = _rebuilt(module, name, arguments)
     vars(error).update(fields)

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from accordant_runtime.replicated.classes import now, read
+from accordant_runtime.replicated.classes import read
+from accordant_runtime.replicated.determinism import now
 
 _PURGE: Final = 256
 """Expired leases are dropped once in so many grants."""

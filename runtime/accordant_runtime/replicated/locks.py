@@ -85,7 +85,8 @@ class Lease:
         """Give the lock up. If the cluster cannot be reached, the lease expires instead."""
         if self._over and self._lock._blocks:
             return None  # the node may have stopped
-        return self._lock._do(self._release)
+        with suppress(Uncertain):  # the node's thread is stalled
+            return self._lock._do(self._release)
 
     async def _release(self) -> None:
         if not self.held:
@@ -124,8 +125,10 @@ class Lock:
         self._value = self._runner.host.id if value is None else value
         self._entered: dict[object, Lease] = {}  # by task or thread
 
-    def _do(self, work: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
-        return self._runner.run(work) if self._blocks else work()
+    def _do(self, work: Callable[[], Coroutine[Any, Any, Any]], waiting: float = 0.0) -> Any:
+        """Run work that takes `waiting` seconds, and the time of a call."""
+        timeout = waiting + self._runner.service.options.patience
+        return self._runner.run(work, timeout) if self._blocks else work()
 
     async def _call(self, method: str, *arguments: object) -> Any:
         positional = [self._prefix + self.name, *arguments]
@@ -143,7 +146,10 @@ class Lock:
 
         With a timeout, raises `Unavailable` if the last attempt got no answer.
         """
-        return self._do(lambda: self._acquire(math.inf if timeout is None else timeout))
+        waiting = math.inf if timeout is None else timeout
+        return self._do(
+            lambda: self._acquire(waiting), waiting + self._runner.service.options.patience
+        )
 
     async def _acquire(self, timeout: float) -> Lease | None:
         owner, deadline, doubtful = secrets.token_hex(16), elapsed() + timeout, False

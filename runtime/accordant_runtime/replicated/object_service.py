@@ -1,6 +1,6 @@
 """The service that replicates a user's object: calls, comparison of replicas, and upgrades.
 
-Twice a second each node sends the others a `_Report`. The leader writes a `CHECK` entry when the
+Twice a second each node sends the others a `Report`. The leader writes a `CHECK` entry when the
 object has changed, and an `UPGRADE` entry when all members have a newer class.
 """
 
@@ -10,28 +10,34 @@ import asyncio
 import threading
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
-from time import perf_counter
+from functools import cache, partial
+from time import monotonic, perf_counter
 from typing import Any, Final
 
 import msgspec
 
 from accordant_runtime.host.application import HostError, Node
-from accordant_runtime.payloads import PayloadError
-from accordant_runtime.replicated import audit
-from accordant_runtime.replicated.audit import Audit, Digests, Record
-from accordant_runtime.replicated.batch import Arguments
-from accordant_runtime.replicated.classes import TIME, Class
+from accordant_runtime.payloads import PayloadError, encode
+from accordant_runtime.replicated import source, state
+from accordant_runtime.replicated.audit import Audit
+from accordant_runtime.replicated.batch import Arguments, Header
+from accordant_runtime.replicated.classes import Class, mismatch
+from accordant_runtime.replicated.determinism import at
 from accordant_runtime.replicated.errors import ReplicaError, Unavailable, Uncertain
-from accordant_runtime.replicated.members import learners, voters
+from accordant_runtime.replicated.members import is_member, voters
 from accordant_runtime.replicated.objects import (
     CALL,
     CHECK,
+    INVOKE,
     REPAIR,
     UPGRADE,
     ObjectMachine,
     ObjectSnapshots,
+    head_of,
+    is_interrupt,
 )
+from accordant_runtime.replicated.replay import ADVICE, Replay
+from accordant_runtime.replicated.reports import RECENT, Report, Reports
 from accordant_runtime.replicated.service import Service
 from accordant_runtime.replicated.tuning import Tuning
 from accordant_runtime.replicated.waiting import DOWN, NOT_MEMBER, Failure
@@ -40,36 +46,33 @@ TICK: Final = 0.5
 _REPORT: Final = b"H"
 _SHARE: Final = 50
 """The time between two checks is at least so many times the cost of one."""
-_RECENT: Final = 10.0
-"""Seconds. Older checks are being replayed, and older reports say nothing about a node's code."""
 _LAST_WORDS: Final = 0.1
 """Seconds for a diverged replica's report to leave, so that the others can judge themselves."""
-_ADVICE: Final = (
-    "A method is not deterministic or was changed without a new version, or a read changes the "
-    "state. See `Diverging replicas` in docs/replicated.md"
-)
 _encode: Final = msgspec.msgpack.Encoder().encode
 _decode_replies: Final = msgspec.msgpack.Decoder(list[bytes]).decode
 _decode_reads: Final = msgspec.msgpack.Decoder(list[tuple[bytes, bytes, bytes, bytes]]).decode
 
 
-class _Report(msgspec.Struct, array_like=True):
-    versions: list[int]
-    index: int
-    digests: Digests
-
-
 class Call:
-    """One command, as both a `Turn` and its `Client`. `done` gets its reply or an exception."""
+    """One command, as both a `Turn` and its `Client`. `done` gets its reply or an exception.
 
-    __slots__ = ("commands", "deadline", "done", "size", "writes")
+    `form` is the number of positional arguments and the keywords, for a call of a user's method.
+    """
 
-    def __init__(self, command: Arguments, writes: bool, done: Callable[[Any], object]) -> None:
+    __slots__ = ("commands", "deadline", "done", "form", "size", "writes")
+
+    def __init__(
+        self,
+        command: Arguments,
+        writes: bool,
+        done: Callable[[Any], object],
+        form: tuple[int, tuple[str, ...]] | None = None,
+    ) -> None:
         self.commands = [command]
         self.writes = writes
         self.size = len(command[3]) + 64
         self.deadline = 0.0
-        self.done = done
+        self.done, self.form = done, form
 
     def finish(self, turn: Call, results: Sequence[bytes]) -> None:
         """Pass on the reply."""
@@ -88,9 +91,13 @@ class ObjectService(Service[ObjectMachine]):
     metrics = "accordant_replicated"
 
     def __init__(
-        self, classes: Mapping[int, Class], options: Tuning, repair_from: str | None = None
+        self,
+        classes: Mapping[int, Class],
+        options: Tuning,
+        repair_from: str | None = None,
+        skip: Mapping[int, str] | None = None,
     ) -> None:
-        self._format = ObjectSnapshots(classes)
+        self._format = ObjectSnapshots(classes, skip)
         super().__init__(options, self._format)
         self.classes = classes
         self.version = b"%d" % max(classes)
@@ -100,36 +107,52 @@ class ObjectService(Service[ObjectMachine]):
         self._incoming: deque[Call] = deque()
         self._lock = threading.Lock()  # for `_scheduled` and `ended`
         self._scheduled = False
-        self._record = Record()  # as stored
-        self._replaying = False  # up to the record's index
-        self._report = _Report(list(classes), 0, {})
-        self._versions: dict[str, tuple[float, list[int]]] = {}  # of peers, and when reported
+        methods = {version: class_.methods for version, class_ in classes.items()}
+        self._report = Report(list(classes), methods=methods)
         self._checked_changes = -1  # so that a node that starts is compared at once
         self._check_at = self._upgrade_at = self._cost = 0.0
-        self._proposing = False
+        self._proposing = self._admitting = False
         self._repaired = self._compact_from = 0
 
     async def start(self, node: Node) -> None:
         """Begin; `ConfigError` unless the protocol is Raft."""
         await super().start(node)
-        self._audit = Audit(node.id, self.loop.time)
-        self._path = node.directory / "digests"
-        self._record = audit.read_record(self._path)
-        self._replaying = self._record.index > 0
-        self._format.allowed = not self._replaying
         self._ticking: asyncio.Handle = self.loop.call_soon(self._tick)
-        if self._record.diverged and self._repair_from is None:
-            self.loop.call_soon(node.fail, ReplicaError(f"{self._record.diverged}. {_ADVICE}"))
+        self._audit = Audit(node.id, self.loop.time)
+        self._reports = Reports(node, self.loop.time)
+        code = b"".join(source.fingerprint(class_.kind) for class_ in self.classes.values())
+        self._replay = replay = Replay(node, code, self._repair_from, self.clock.now)
+        self._format.allowed = not replay.replaying
+        if self.machine.class_.dropped:
+            self._compact_from = self._base + 1
+        for place, name, instead in self.classes[max(self.classes)].hazards():
+            advice = f"replicas diverge if this affects their state; use {instead}"
+            node.logger.warning("not deterministic", call=name, place=place, advice=advice)
+        try:
+            if replay.record.diverged and self._repair_from is None:
+                raise ReplicaError(f"{replay.record.diverged}. {ADVICE}")
+            if (own := replay.own_state(self._base)) is not None:
+                self._format.own = head_of(own)
+                self.replica.machine = self._format.read(own)
+                self._changed()
+        except ReplicaError as error:
+            self.loop.call_soon(node.fail, error)
+
+    @property
+    def _base(self) -> int:
+        base: int = self.node.code.base  # type: ignore[attr-defined]  # Raft's
+        return base
 
     async def stop(self) -> None:
-        """Fail the calls that are still waiting, and store the last digests."""
+        """Fail the calls that are still waiting, and store the state."""
         if self._stopping:
             return
         self.end(f"{self.node.id} has stopped")
         self._ticking.cancel()
         await super().stop()
-        if self._is_sound() and not getattr(self.node, "failed", False):
-            self._note()
+        self._replay.outcomes.close()
+        if self._is_sound() and not getattr(self.node, "failed", False) and self._note():
+            self._replay.keep(self.machine)
 
     def end(self, reason: str) -> None:
         """Fail all calls, now and from now on."""
@@ -154,6 +177,7 @@ class ObjectService(Service[ObjectMachine]):
 
     def submit(self, call: Call, soon: Callable[[Callable[[], None]], object]) -> None:
         """Queue a call, from any thread; `soon` schedules on the event loop. Raises `HostError`."""
+        call.deadline = monotonic() + self.options.patience
         with self._lock:
             if self.ended is not None:
                 raise HostError(self.ended)
@@ -163,22 +187,69 @@ class ObjectService(Service[ObjectMachine]):
                 self._scheduled = True
 
     def _take_calls(self) -> None:
+        if not self._admitting and self.ended is None:
+            member = is_member(self.node, self.node.id)
+            self._admitting = member and self._reports.are_known(TICK)
+            if member and not self._admitting:
+                self._hold_calls()
+                return
         with self._lock:
             calls, self._incoming, self._scheduled = self._incoming, deque(), False
-        deadline, full, taken = self.loop.time() + self.options.patience, self.disk.full, []
+        offset, taken = self.loop.time() - monotonic(), []
+        refusal, payloads = cache(self._refusal), self._reports.need_payloads()
         for call in calls:
-            call.deadline = deadline
-            if self._record.diverged:
-                call.done(Unavailable(f"{self._record.diverged}, and waits for its repair"))
-            elif full and call.writes and call.commands[0][0] == CALL:
-                call.done(Unavailable(f"the disk is full ({', '.join(full)})"))
-            else:
+            call.deadline += offset
+            command = call.commands[0]
+            if (refused := refusal(command[2], call.writes, call.form)) is not None:
+                call.done(refused())
+                continue
+            try:
+                if payloads and command[0] == INVOKE:
+                    command[0] = CALL
+                    command[3] = command[3] and encode(state.loads(command[3]), keep_order=True)
                 taken.append((call, call))
+            except PayloadError as error:
+                call.done(error)
         self._take(taken)
 
+    def _hold_calls(self) -> None:
+        """Let calls wait until it is known which methods the other nodes have."""
+        self._tell(asks=True)
+        while self._incoming and self._incoming[0].deadline <= monotonic():
+            call = self._incoming.popleft()
+            call.fail(call, DOWN)
+        with self._lock:
+            self._scheduled = bool(self._incoming)
+            if self._scheduled:
+                self.loop.call_later(self.options.check, self._take_calls)
+
+    def _refusal(
+        self, name: bytes, writes: bool, form: tuple[int, tuple[str, ...]] | None
+    ) -> Callable[[], Exception] | None:
+        """Return what makes the error for a call that must not enter the log."""
+        if diverged := self._replay.record.diverged:
+            return partial(Unavailable, f"{diverged}, and waits for its repair")
+        if not writes or form is None:
+            return None
+        if self.disk.full:
+            return partial(Unavailable, f"the disk is full ({', '.join(self.disk.full)})")
+        method, newest = name.decode(), max(self.classes)
+        reason = None
+        for version in sorted({self.machine.version or newest, newest}):
+            parameters = self.classes[version].methods.get(method)
+            if parameters is None:
+                continue
+            if (reason := mismatch(parameters, *form)) is None:
+                if lacking := self._reports.lacking(version, method, *form):
+                    nodes = ", ".join(lacking)
+                    return partial(Unavailable, f"the code on {nodes} cannot run this `{method}`")
+                return None
+        return partial(TypeError, f"{self.classes[newest].name}.{method}(): {reason}")
+
     def pack_replies(self, replies: Sequence[bytes]) -> bytes | None:
-        """Encode replies, unless they come from a state that is known to be wrong."""
-        return None if self._record.diverged else _encode(replies)
+        """Encode replies, unless their state is known to be wrong or a member cannot read them."""
+        unfit = self._replay.record.diverged or self._reports.need_payloads()
+        return None if unfit else _encode(replies)
 
     def read_replies(self, body: bytes) -> list[bytes]:
         """Decode replies."""
@@ -193,8 +264,10 @@ class ObjectService(Service[ObjectMachine]):
         if body[:1] != _REPORT:
             super().received(peer, body)
             return
-        report = msgspec.msgpack.decode(body[1:], type=_Report)
-        self._versions[peer] = self.loop.time(), report.versions
+        report = msgspec.msgpack.decode(body[1:], type=Report)
+        self._reports.add(peer, report)
+        if report.asks:
+            self.send(peer, _REPORT + _encode(self._report))
         if report.index:
             self._audit.add(peer, report.index, report.digests)
             self._judge()
@@ -203,82 +276,73 @@ class ObjectService(Service[ObjectMachine]):
 
     def _is_sound(self) -> bool:
         """Whether the state is complete, and not known to be wrong."""
-        return not (self._replaying or self._record.diverged or self.replica.is_loading)
+        replay = self._replay
+        return not (replay.replaying or replay.record.diverged or self.replica.is_loading)
+
+    def _apply(self, index: int, body: object) -> None:
+        try:
+            super()._apply(index, body)
+        except (KeyboardInterrupt, SystemExit) as error:  # a signal, in the middle of a method
+            self.node.fail(ReplicaError(f"entry {index} was interrupted by {error!r}"))
+            raise
+
+    def _applying(self, index: int, header: Header, body: Any) -> None:
+        maker = header.node, header.incarnation, header.number
+        own = maker[:2] == (self.node.id, self.incarnation)
+        self.machine.answers = own or maker in self._forwarded
+        if index > self.machine.index:
+            self._replay.begin(index, header, body)
 
     def _changed(self) -> None:
-        machine, record = self.machine, self._record
+        machine, replay = self.machine, self._replay
         if machine.repaired > self._repaired:
             self._repaired = machine.repaired
-            if machine.repaired > record.index:
-                self.node.logger.warning("the state was replaced by a repair", index=machine.index)
-                self._replaying, self._repair_from = False, None
+            if machine.repaired > replay.record.index:
+                replay.repaired(machine)
                 self._audit.clear()
-                self._store(Record())
                 self._note()
-        if self._replaying and machine.index >= record.index:
-            self._replaying = False
-            if (machine.index, machine.time) == (record.index, record.time):
-                self._compare_replay()
-        self._format.allowed = not (self._replaying or self._record.diverged)
-        self._compact_from = max(machine.upgraded, machine.repaired)
+                self.node.logger.warning("the state was replaced by a repair", index=machine.index)
+        replay.check(machine)
+        self._format.allowed = not (replay.replaying or replay.record.diverged)
+        skipped = machine.index if machine.skipped else 0
+        self._compact_from = max(self._compact_from, machine.upgraded, machine.repaired, skipped)
         if machine.checked == machine.index and self._is_sound():
             age = (self.clock.now() - machine.time) / 1000
-            if age < _RECENT + self._cost and self._note():
-                self._report = _Report(list(self.classes), machine.index, self._record.digests)
-                self._audit.add(self.node.id, machine.index, self._record.digests)
+            if age < RECENT + self._cost and self._note():
+                self._report.index, self._report.digests = machine.index, replay.record.digests
+                self._audit.add(self.node.id, machine.index, replay.record.digests)
                 self._tell()
                 self._judge()
 
-    def _digests(self) -> Digests | None:
+    def _note(self) -> bool:
+        """Store the digests of the present state; False if it has none."""
+        if not self.machine.version:
+            return False
         began = perf_counter()
         try:
-            return audit.digests(self.machine)
+            self._replay.note(self.machine)
         except PayloadError as error:
             effect = "replicas are not compared, and the log is not compacted"
             self.node.logger.error("state not saved", reason=str(error), effect=effect)
-            return None
+            return False
         finally:
             self._cost = perf_counter() - began
             self._checked_changes = self.machine.changes
             self._check_at = self.loop.time() + _SHARE * self._cost
-
-    def _note(self) -> bool:
-        """Store the digests of the present state; False if it has none."""
-        found = self._digests() if self.machine.version else None
-        if found is not None:
-            self._store(Record(self.machine.index, self.machine.time, found))
-        return found is not None
-
-    def _store(self, record: Record) -> None:
-        self._record = record
-        with suppress(OSError):  # a full disk, which is reported; an older record remains true
-            audit.write_record(self._path, record)
-
-    def _compare_replay(self) -> None:
-        found = None if self._record.diverged else self._digests()
-        self._checked_changes = -1
-        if found is not None and (names := audit.differences(self._record.digests, found)):
-            reason = (
-                f"the replica has diverged from its last run in `{'`, `'.join(names)}`, while it "
-                f"replayed the log up to entry {self.machine.index}"
-            )
-            if self._repair_from is None:
-                # Nothing is stored, so the node starts again with the code that it had before.
-                raise ReplicaError(f"{reason}. No data is lost. {_ADVICE}")
-            self._record = msgspec.structs.replace(self._record, diverged=reason)
+        return True
 
     def _judge(self) -> None:
-        if self._record.diverged or (reason := self._audit.verdict(voters(self.node))) is None:
+        if not self._is_sound() or (reason := self._audit.verdict(voters(self.node))) is None:
             return
-        self._store(msgspec.structs.replace(self._record, diverged=reason))
+        self._replay.diverged(self.machine, reason)
         self._format.allowed = False
-        if self._repair_from is None:
-            error = ReplicaError(f"{reason}. {_ADVICE}")
+        if self._replay.repair_from is None:
+            error = ReplicaError(f"{reason}. {ADVICE}")
             self.end(f"{self.node.id}: {error}")
             self.loop.call_later(_LAST_WORDS, self.node.fail, error)
 
-    def _tell(self) -> None:
-        body = _REPORT + _encode(self._report)
+    def _tell(self, *, asks: bool = False) -> None:
+        body = _REPORT + _encode(msgspec.structs.replace(self._report, asks=asks))
         for peer in self.node.peers:
             self.send(peer, body)
 
@@ -288,7 +352,8 @@ class ObjectService(Service[ObjectMachine]):
         self._ticking = self.loop.call_later(TICK, self._tick)
         self._tell()
         self._judge()
-        if self._compact_from > self.node.code.base:  # type: ignore[attr-defined]  # Raft's
+        self._replay.outcomes.forget(self._base)
+        if self._compact_from > self._base and self._format.allowed:
             self.replica.relieve()  # so that no node needs the entries before it again
         if self.ended is None and not self._proposing and (command := self._due()):
             self._proposing = True
@@ -297,17 +362,20 @@ class ObjectService(Service[ObjectMachine]):
             self._take([(call, call)])
 
     def _due(self) -> Arguments | None:
-        machine, leader = self.machine, self._leader()
-        if leader is None or self._replaying or self.replica.is_loading:
+        machine, leader, replay = self.machine, self._leader(), self._replay
+        if leader is None or replay.replaying or self.replica.is_loading:
             return None
-        if self._repair_from == self.node.id and machine.version:
-            with suppress(PayloadError):  # logged by the check
+        if replay.repair_from == self.node.id and machine.version:
+            try:
                 return [REPAIR, self.version, b"%d" % machine.changes, machine.save()]
+            except PayloadError as error:
+                self.node.fail(ReplicaError(f"no repair from this node: {error}"))
+                return None
         leads = leader == self.node.id
         if leads and self._is_sound() and (version := self._upgrade()):
             return [UPGRADE, b"%d" % version, b"%d" % machine.version, b""]
         changed = machine.changes != self._checked_changes and self.loop.time() >= self._check_at
-        if changed and not self._record.diverged and (leads or self._checked_changes < 0):
+        if changed and not replay.record.diverged and (leads or self._checked_changes < 0):
             return [CHECK, self.version, b"", b""]
         return None
 
@@ -317,17 +385,19 @@ class ObjectService(Service[ObjectMachine]):
         version = min((one for one in self.classes if one > machine.version), default=None)
         if not machine.version or version is None or now < self._upgrade_at:
             return None
-        for id in {*voters(self.node), *learners(self.node)} - {self.node.id}:
-            at, versions = self._versions.get(id, (now, []))
-            if version not in versions or now - at > _RECENT:
-                return None
-        old, new, before = machine.class_, self.classes[version], TIME.set(machine.time)
+        if not self._reports.all_have(version):
+            return None
+        old, new = machine.class_, self.classes[version]
         try:
-            new.save(new.upgraded(old.restore(old.save(machine.instance)), old))
-        except Exception as error:
-            self._upgrade_at = now + _RECENT
+            with at(machine.time):
+                changed = old.changed(saved := old.save(machine.instance))
+                if not new.migrates:
+                    new.check_takes(changed)
+                new.save(new.upgraded(old.restore(saved, changed), old))
+        except BaseException as error:
+            if is_interrupt(error):
+                raise
+            self._upgrade_at = now + RECENT
             self.node.logger.error("upgrade failed", stays_at=machine.version, exc_info=error)
             return None
-        finally:
-            TIME.reset(before)
         return version

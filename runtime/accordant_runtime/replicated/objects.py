@@ -2,7 +2,7 @@
 
 A command is `[kind, version, name, arguments]`, where `version` is that of the sender's class. The
 first command creates the object in that version, and `UPGRADE` moves it to the next, so every
-replica runs each entry with the same version.
+replica runs each entry with the same version. Arguments are `[positional, named]`.
 
 A snapshot is `_MAGIC`, a `_Head` in MessagePack, and the CRC-32 of both. The head holds a `_Saved`
 in `data`, or names the files that it is cut into.
@@ -10,13 +10,20 @@ in `data`, or names the files that it is cut into.
 
 from __future__ import annotations
 
+import asyncio
+import signal
+import threading
+import traceback
 from collections.abc import Mapping, Sequence
+from copy import deepcopy
+from dataclasses import dataclass
 from typing import Any, Final
 from zlib import crc32
 
 import msgspec
 
-from accordant_runtime.payloads import PayloadError, decode
+from accordant_runtime.payloads import PayloadError
+from accordant_runtime.replicated import state
 from accordant_runtime.replicated.batch import (
     Applied,
     Arguments,
@@ -26,12 +33,17 @@ from accordant_runtime.replicated.batch import (
     read_commands,
     read_header,
 )
-from accordant_runtime.replicated.classes import TIME, Class
+from accordant_runtime.replicated.classes import Class, mismatch
+from accordant_runtime.replicated.determinism import at
 from accordant_runtime.replicated.errors import ReplicaError, Unavailable, raised, returned
 from accordant_runtime.replicated.leases import Leases
 from accordant_runtime.replicated.parts import File, Files, ImageError
+from accordant_runtime.replicated.watch import Watch
 
+INVOKE: Final = b"invoke"
+"""A call whose arguments are encoded exactly, and fitted the method when it was made."""
 CALL: Final = b"call"
+"""A call whose arguments are a payload, for clusters with a node that knows no other."""
 LEASE: Final = b"lease"
 CHECK: Final = b"check"
 """Replicas compare their states after this entry."""
@@ -42,7 +54,8 @@ REPAIR: Final = b"repair"
 LEASES: Final = Class(Leases)
 _LEEWAY: Final = 10_000
 """Milliseconds. If an entry's time is further back, the clocks were wrong: the time goes back."""
-_MAGIC: Final = b"accordant object \x01"
+_MAGIC: Final = b"accordant object \x02"
+_MAGICS: Final = b"accordant object \x01", _MAGIC
 _NOTHING: Final = returned(None)
 _encode: Final = msgspec.msgpack.Encoder().encode
 
@@ -52,6 +65,7 @@ class _Saved(msgspec.Struct, array_like=True):
     changes: int
     attributes: dict[str, bytes]
     leases: dict[str, bytes]
+    changed: dict[str, bool] | None = None  # see `Class.changed`; not in format 1
 
 
 class _Head(msgspec.Struct, array_like=True):
@@ -63,15 +77,33 @@ class _Head(msgspec.Struct, array_like=True):
     data: bytes
 
 
+@dataclass(frozen=True)
+class Failed:
+    """A call that raised. If it does not `fit` this node's class, it may run on other nodes."""
+
+    method: str
+    reason: str
+    fits: bool = True
+    checked: bool = True  # whether it is known to have fitted the caller's class
+
+
 class ObjectMachine:
     """The object, in `version` of its class (0 before the first command), and the leases.
 
     `changes` counts the commands that may have changed the object. `checked`, `repaired` and
-    `upgraded` are the indices of the last entries of those kinds.
+    `upgraded` are the indices of the last entries of those kinds. `skip` names, by index, a method
+    whose calls are left out. Of the last entry, `failed` has the calls that raised by position, and
+    `skipped` the positions of those that were left out. With `answers`, its replies are needed.
     """
 
-    def __init__(self, classes: Mapping[int, Class], index: int = 0) -> None:
-        self.classes = classes
+    def __init__(
+        self, classes: Mapping[int, Class], index: int = 0, skip: Mapping[int, str] | None = None
+    ) -> None:
+        self.classes, self.skip = classes, skip or {}
+        self.failed: dict[int, Failed] = {}
+        self.skipped: list[int] = []
+        self.answers = True
+        self._watch = Watch()
         self.index = index
         self.applied = Applied()
         self.time = self.version = self.changes = 0
@@ -84,6 +116,9 @@ class ObjectMachine:
         self, index: int, body: object, header: Header | None, commands: Sequence[Arguments] | None
     ) -> list[bytes] | None:
         """Apply the next entry; `ReplicaError` if this replica's code cannot."""
+        self.failed, self.skipped = {}, []
+        if index <= self.index:  # it was restored from a later state than the log's snapshot
+            return None
         self.index = index
         if not isinstance(body, bytes):
             return None
@@ -96,32 +131,25 @@ class ObjectMachine:
             self.time = header.time
         if not self.applied.add(header):
             return None
-        before = TIME.set(self.time)
-        try:
-            return [self._execute(command) for command in commands]
-        finally:
-            TIME.reset(before)
+        self._watch.earn(self.time)
+        with at(self.time, header.node, header.incarnation, header.number):
+            return [self._execute(position, command) for position, command in enumerate(commands)]
 
-    def _execute(self, command: Arguments) -> bytes:
-        if len(command) != 4 or command[0] not in (CALL, LEASE, CHECK, UPGRADE, REPAIR):
+    def _execute(self, position: int, command: Arguments) -> bytes:
+        if len(command) != 4 or command[0] not in (INVOKE, CALL, LEASE, CHECK, UPGRADE, REPAIR):
             raise ReplicaError(f"entry {self.index} of the log is not for a replicated object")
         kind, version, name = command[0], int(command[1]), command[2].decode()
         if not self.version:
             self._become(version)
             self.instance = self.class_.make()
-        if kind == CALL:
-            # Which other names exist depends on this node's code, so only versions can be compared.
-            if name in self.class_.writes or name in self.class_.reads:
-                self.changes += 1
-                return _run(self.instance, name, command[3])
-            if version != self.version:
-                return self._missing(name)
-            raise ReplicaError(
-                f"entry {self.index} of the log calls `{name}`, which {self.class_.name} lacks "
-                "on this node. Start the node with code that has the method; no data is lost"
-            )
+        if self.skip and self.skip.get(self.index, False) == method_of(command):
+            self.skipped.append(position)
+            self.changes += 1
+            return raised(Unavailable("an operator has skipped the call"))
+        if kind in (INVOKE, CALL):
+            return self._call(position, kind, version, name, command[3])
         if kind == LEASE:
-            return _run(self.leases, name, command[3])
+            return _reply(*_run(self.leases, name, command[3]))
         if kind == CHECK:
             self.checked = self.index
         elif kind == UPGRADE and int(name) == self.version:
@@ -133,6 +161,35 @@ class ObjectMachine:
             self.changes += 1
         return _NOTHING
 
+    def _call(self, position: int, kind: bytes, version: int, name: str, arguments: bytes) -> bytes:
+        class_, watch = self.class_, self._watch
+        # Which other names exist depends on this node's code, so only versions can be compared.
+        if name not in class_.methods and version != self.version:
+            return self._missing(name)
+        watched = self.answers and watch.before(class_, self.instance, name)
+        self.changes += 1
+        if name not in class_.methods:
+            self.failed[position] = Failed(name, f"which {class_.name} lacks on this node", False)
+            return self._missing(name)
+        result, error = _run(self.instance, name, arguments)
+        problem = watch.after(class_, self.instance, watched)
+        if error is not None:
+            failed = Failed(
+                name, f"which raises {traceback.format_exception_only(error)[0].strip():.200}"
+            )
+            if type(error) is TypeError and version == self.version:
+                positional, named = state.loads(arguments)
+                if reason := mismatch(class_.methods[name], len(positional), tuple(named)):
+                    reason = f"with arguments that it does not take on this node ({reason})"
+                    failed = Failed(name, reason, False, kind == INVOKE)
+            self.failed[position] = failed
+        if problem is not None:
+            error = PayloadError(
+                f"`{name}` was executed, but {problem}. Until a call removes that value, the log "
+                "is not compacted and replicas are not compared"
+            )
+        return _reply(result, error)
+
     def _become(self, version: int) -> None:
         if version not in self.classes:
             advice = (
@@ -141,17 +198,19 @@ class ObjectMachine:
                 else "pass that class as `previous` to `replicated.version`"
             )
             raise ReplicaError(f"the data needs version {version} of {self.class_.name}: {advice}")
-        self.version, self.class_ = version, self.classes[version]
+        self.version, self.class_, self._watch = version, self.classes[version], Watch()
 
     def _upgrade(self, version: int) -> None:
         previous = self.class_
         self._become(version)
         try:
             self.instance = self.class_.upgraded(self.instance, previous)
-        except Exception as error:
+        except BaseException as error:
+            if is_interrupt(error):
+                raise
             raise ReplicaError(
-                f"the upgrade to version {version} raised {error!r}. Fix it, and start the node "
-                "again; no data is lost"
+                f"the upgrade to version {version} raised {error!r}. No data is lost. Fix it, and "
+                f"start the node again; or {skipping(self.index, 'upgrade')}"
             ) from error
         self.changes += 1
         self.upgraded = self.index
@@ -162,23 +221,25 @@ class ObjectMachine:
 
     def read(self, commands: Sequence[Arguments], now: int) -> list[bytes]:
         """Run methods that are marked as reads, and get attributes."""
-        before = TIME.set(max(now, self.time))
-        try:
+        with at(max(now, self.time), self.index):
             return [self._read(command) for command in commands]
-        finally:
-            TIME.reset(before)
 
     def _read(self, command: Arguments) -> bytes:
         kind, _, name, arguments = command
         class_, instance = (LEASES, self.leases) if kind == LEASE else (self.class_, self.instance)
-        known = class_.reads if arguments else class_.values
         text = name.decode(errors="replace")
-        return _run(instance, text, arguments) if text in known else self._missing(text)
+        if text not in (class_.reads if arguments else class_.values):
+            return self._missing(text)
+        if kind == LEASE:
+            return _reply(*_run(instance, text, arguments))
+        with self._watch.reading(class_, instance):
+            return _reply(*_run(instance, text, arguments))
 
     def save(self) -> bytes:
         """Return the state as bytes; raises `PayloadError`."""
-        attributes = self.class_.save(self.instance)
-        return _encode(_Saved(self.version, self.changes, attributes, LEASES.save(self.leases)))
+        attributes, leases = self.class_.save(self.instance), LEASES.save(self.leases)
+        changed = self.class_.changed(attributes)
+        return _encode(_Saved(self.version, self.changes, attributes, leases, changed))
 
     def restore(self, data: bytes) -> None:
         """Take the state that `save` returned; raises `ReplicaError`."""
@@ -187,95 +248,150 @@ class ObjectMachine:
             self.changes, self.leases = saved.changes, LEASES.restore(saved.leases)
             if saved.version:
                 self._become(saved.version)
-                self.instance = self.class_.restore(saved.attributes)
-        except ValueError as error:
+                self.instance = self.class_.restore(saved.attributes, saved.changed)
+        except (ValueError, msgspec.DecodeError) as error:
             raise ReplicaError(f"the stored state cannot be restored: {error}") from None
 
 
-def _run(instance: object, name: str, arguments: bytes) -> bytes:
-    """Call a method, or get an attribute if there are no arguments, and return the reply."""
+def method_of(command: Arguments) -> str | None:
+    """Return the name of the user's method that a command runs."""
+    if command[0] in (INVOKE, CALL):
+        return command[2].decode()
+    return "upgrade" if command[0] == UPGRADE else None
+
+
+def skipping(index: int, method: str) -> str:
+    """Return the advice to skip a call."""
+    return f"to discard the call, start all nodes with `skip_calls={{{index}: {method!r}}}`"
+
+
+def _run(instance: object, name: str, arguments: bytes) -> tuple[object, BaseException | None]:
+    """Call a method, or get an attribute if there are no arguments. Return its result or error."""
     try:
-        positional, named = decode(arguments) if arguments else ((), None)
+        positional, named = state.loads(arguments) if arguments else ((), None)
         member = getattr(instance, name)
-        result = member if named is None else member(*positional, **named)
-    except MemoryError:
-        raise  # other replicas may have succeeded
-    except Exception as error:
-        return raised(error)
-    return returned(result)
+        return member if named is None else member(*positional, **named), None
+    except BaseException as error:
+        if is_interrupt(error):
+            raise
+        return None, error
+
+
+def _reply(result: object, error: BaseException | None) -> bytes:
+    return returned(result) if error is None else raised(error)
+
+
+def is_interrupt(error: BaseException) -> bool:
+    """Whether a signal raised an exception in a method, and so on this replica alone."""
+    if threading.current_thread() is not threading.main_thread():
+        return False
+    if isinstance(error, KeyboardInterrupt):
+        return True
+    if isinstance(error, Exception):  # too frequent for a search; comparing replicas finds it
+        return False
+    handlers = map(signal.getsignal, signal.valid_signals())
+    codes = {getattr(getattr(one, "func", one), "__code__", None) for one in handlers}
+    return any(frame.f_code in codes for frame, _ in traceback.walk_tb(error.__traceback__))
 
 
 class _Capture:
     def __init__(self, machine: ObjectMachine) -> None:
-        self._data = machine.save()
-        makers = machine.applied.makers
-        copied = {id: Maker(m.incarnation, m.floor, set(m.applied)) for id, m in makers.items()}
+        self._classes = machine.classes
+        self._data, self._problem = b"", None
+        try:
+            self._data = machine.save()
+        except PayloadError as error:
+            self._problem = error
+        copied = deepcopy(machine.applied.makers)
         self._head = _Head(machine.index, machine.time, machine.repaired, copied, [], b"")
 
     async def write(self, files: Files, previous: bytes | None, most: int) -> tuple[bytes, int]:
         head, data = self._head, self._data
+        try:  # the log goes only for a snapshot that can be read
+            if self._problem is not None:
+                raise self._problem
+            await asyncio.to_thread(ObjectMachine(self._classes).restore, data)
+        except (PayloadError, ReplicaError) as error:
+            raise OSError(str(error)) from None  # which is logged, like a full disk
         if len(data) <= most:
-            head.data = data
-        else:
-            for at in range(0, len(data), most):
-                part = data[at : at + most]
-                head.files.append(File(await files.write(part), len(part), at + len(part)))
-        image = _MAGIC + _encode(head)
-        return image + crc32(image).to_bytes(4), len(data)
+            return self.whole(), len(data)
+        for start in range(0, len(data), most):
+            part = data[start : start + most]
+            head.files.append(File(await files.write(part), len(part), start + len(part)))
+        return _image(head), len(data)
+
+    def whole(self) -> bytes:
+        if self._problem is not None:
+            raise self._problem
+        return _image(msgspec.structs.replace(self._head, data=self._data))
 
     def close(self) -> None:
         self._data = b""
 
 
-class ObjectSnapshots:
-    """`Snapshots` of an object. There are none while `allowed` is False."""
+def image_of(machine: ObjectMachine) -> bytes:
+    """Return a snapshot without files; raises `PayloadError`."""
+    return _Capture(machine).whole()
 
-    def __init__(self, classes: Mapping[int, Class]) -> None:
-        self.classes = classes
+
+def _image(head: _Head) -> bytes:
+    image = _MAGIC + _encode(head)
+    return image + crc32(image).to_bytes(4)
+
+
+class ObjectSnapshots:
+    """`Snapshots` of an object. There are none while `allowed` is False.
+
+    `own` is a state that this replica had, which is restored in place of any earlier snapshot.
+    """
+
+    def __init__(self, classes: Mapping[int, Class], skip: Mapping[int, str] | None = None) -> None:
+        self.classes, self.skip = classes, skip
         self.allowed = True
+        self.own: _Head | None = None
 
     def empty(self, index: int) -> ObjectMachine:
         """Return a new machine."""
-        return ObjectMachine(self.classes, index)
+        return ObjectMachine(self.classes, index, self.skip)
 
     def capture(self, machine: ObjectMachine) -> _Capture | None:
         """Encode the state at once: a user's object cannot be frozen."""
-        try:
-            return _Capture(machine) if self.allowed else None
-        except PayloadError:  # each comparison of the replicas logs it
-            return None
+        return _Capture(machine) if self.allowed else None
 
     def files_of(self, image: object) -> list[File]:
         """Return the files of a snapshot."""
         try:
-            return _head(image).files
+            return head_of(image).files
         except ImageError:
             return []
 
     def read(self, image: object) -> ObjectMachine:
         """Restore a snapshot without files."""
-        head = _head(image)
+        head = head_of(image)
         return self._machine(head, head.data)
 
     async def load(self, image: object, files: Files) -> ObjectMachine:
         """Restore a snapshot from its files."""
-        head = _head(image)
+        head = head_of(image)
         return self._machine(head, b"".join([await files.read(file) for file in head.files]))
 
     def _machine(self, head: _Head, data: bytes) -> ObjectMachine:
+        if self.own is not None and self.own.index > head.index:
+            head, data = self.own, self.own.data
         machine = self.empty(head.index)
         machine.time, machine.repaired = head.time, head.repaired
-        machine.applied = Applied(head.makers)
+        machine.applied = Applied(deepcopy(head.makers))
         machine.restore(data)
         return machine
 
 
-def _head(image: Any) -> _Head:
-    if not isinstance(image, bytes) or not image.startswith(_MAGIC):
+def head_of(image: Any) -> _Head:
+    """Return the head of a snapshot; raises `ImageError`."""
+    if not isinstance(image, bytes) or not image.startswith(_MAGICS):
         raise ImageError("it is not a snapshot of a replicated object")
     if crc32(memoryview(image)[:-4]).to_bytes(4) != image[-4:]:
         raise ImageError("it is damaged: its checksum is wrong")
     try:
         return msgspec.msgpack.decode(memoryview(image)[len(_MAGIC) : -4], type=_Head)
-    except ValueError as error:
+    except (ValueError, msgspec.DecodeError) as error:
         raise ImageError(f"it is damaged: {error}") from None

@@ -5,14 +5,17 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import math
+import os
 import threading
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Collection, Coroutine, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from queue import SimpleQueue
+from queue import Empty, SimpleQueue
 from typing import Any, Final, TypeVar
 
+from accordant_runtime.embedding.blocking import FORKED, GRACE, wait
 from accordant_runtime.embedding.endpoint import configuration
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.config import ClusterConfig, ConfigError, NodeConfig, parse_address
@@ -20,10 +23,12 @@ from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.payloads import PayloadError, encode
-from accordant_runtime.replicated.classes import TIME, versions
-from accordant_runtime.replicated.errors import outcome
+from accordant_runtime.replicated import state
+from accordant_runtime.replicated.classes import versions
+from accordant_runtime.replicated.determinism import MOMENT
+from accordant_runtime.replicated.errors import Uncertain, outcome
 from accordant_runtime.replicated.object_service import Call, ObjectService
-from accordant_runtime.replicated.objects import CALL
+from accordant_runtime.replicated.objects import INVOKE
 from accordant_runtime.replicated.tuning import Tuning
 
 T = TypeVar("T")
@@ -41,6 +46,8 @@ def start(
     timeout: float = 10.0,
     join: bool = False,
     repair_from: str | None = None,
+    skip_calls: Mapping[int, str] | None = None,
+    drop_attributes: Collection[str] = (),
     module: ModuleLike = "raft",
     options: Options = DEFAULT_OPTIONS,
     tuning: Tuning | None = None,
@@ -52,7 +59,18 @@ def start(
     `cluster` is a cluster file, or the address of each node. Raises `ClassError`, `ConfigError` and
     `LoadError`, and `StorageError` on entry.
     """
-    classes, code = versions(object if class_ is None else class_), load(module)
+    skip = {} if skip_calls is None else skip_calls
+    if not isinstance(skip, Mapping) or any(
+        (type(index), type(name)) != (int, str) for index, name in skip.items()
+    ):
+        raise ConfigError(
+            f"skip_calls: expected entries and methods, as in {{17: 'add'}}: {skip!r}"
+        )
+    if not isinstance(drop_attributes, list | tuple | set | frozenset) or not all(
+        isinstance(name, str) for name in drop_attributes
+    ):
+        raise ConfigError(f"drop_attributes: {drop_attributes!r} is not a list of names")
+    classes, code = versions(object if class_ is None else class_, drop_attributes), load(module)
     if isinstance(cluster, Mapping):
         role = next(iter(code.ROLES))
         nodes = {id: NodeConfig(id, role, parse_address(at, id)) for id, at in cluster.items()}
@@ -64,8 +82,11 @@ def start(
         raise ConfigError(f"log_level: {log_level!r} is none of {', '.join(_LEVELS)}")
     if repair_from is not None and repair_from not in config.nodes:
         raise ConfigError(f"repair_from: no node is called `{repair_from}`")
-    service = ObjectService(classes, replace(tuning or Tuning(), patience=timeout), repair_from)
+    tuning = replace(tuning or Tuning(), patience=timeout)
+    service = ObjectService(classes, tuning, repair_from, dict(skip))
     logger, options = node_logger(node, log_level), replace(options, join=join or options.join)
+    if drop_attributes:
+        logger.warning("stored attributes are dropped", attributes=sorted(drop_attributes))
     host = Host(code, node, config, Path(data), service, options=options, logger=logger)
     return Runner(host, service)
 
@@ -76,12 +97,12 @@ class Runner:
     def __init__(self, host: Host, service: ObjectService) -> None:
         self.host = host
         self.service = service
-        self._started = False
+        self._process: int | None = None  # that started it
 
     async def __aenter__(self) -> Any:
-        if self._started:
+        if self._process is not None:
             raise HostError(f"{self.host.id} was started already; call `start` again")
-        self._started = True
+        self._process = os.getpid()
         await self.host.start()
         self._watcher = asyncio.create_task(self._watch())
         await asyncio.sleep(0)  # a snapshot that does not fit the class is noticed at once
@@ -124,19 +145,29 @@ class Runner:
         return Proxy(self, blocks=True)
 
     def __exit__(self, *_: object) -> None:
-        self.service.loop.call_soon_threadsafe(self._closing.set)
-        self._thread.join()
+        if self._process == os.getpid():
+            self.service.loop.call_soon_threadsafe(self._closing.set)
+            self._thread.join()
 
-    def _command(self, kind: bytes, name: str, arguments: object) -> list[bytes]:
-        if TIME.get(None) is not None:
+    def _call(
+        self, kind: bytes, name: str, writes: bool, arguments: Any, done: Callable[[Any], object]
+    ) -> Call:
+        if MOMENT.get(None) is not None:
             raise RuntimeError("a replicated method cannot use the proxy; call `self` instead")
-        data = b"" if arguments is None else encode(arguments, keep_order=True)
+        data, form = b"", None
+        if arguments is not None and kind == INVOKE:
+            positional, named = arguments
+            form = len(positional), tuple(named)
+            data = state.dumps(arguments)
+        elif arguments is not None:
+            data = encode(arguments, keep_order=True)
         if len(data) > LARGEST_ARGUMENTS:
             raise PayloadError(f"the arguments have {len(data)} bytes; at most {LARGEST_ARGUMENTS}")
-        return [kind, self.service.version, name.encode(), data]
+        return Call([kind, self.service.version, name.encode(), data], writes, done, form)
 
     async def call(self, kind: bytes, name: str, writes: bool, arguments: object) -> Any:
         """Call a method with `[positional, named]` arguments, or get an attribute with None."""
+        self._check_process()
         loop = asyncio.get_running_loop()
         if loop is not self.service.loop:
             raise RuntimeError("the node runs on another event loop; use `replicated.blocking`")
@@ -146,36 +177,49 @@ class Runner:
             if not future.done():  # else the caller was cancelled
                 future.set_result(reply)
 
-        self.service.submit(
-            Call(self._command(kind, name, arguments), writes, done), loop.call_soon
-        )
+        self.service.submit(self._call(kind, name, writes, arguments, done), loop.call_soon)
         return _outcome(await future)
 
     def call_blocking(self, kind: bytes, name: str, writes: bool, arguments: object) -> Any:
         """Like `call`, for any other thread."""
-        command, replies = self._command(kind, name, arguments), SimpleQueue[object]()
+        replies, timeout = SimpleQueue[object](), self.service.options.patience
+        call = self._call(kind, name, writes, arguments, replies.put)
         self._check_thread()
-        self.service.submit(
-            Call(command, writes, replies.put), self.service.loop.call_soon_threadsafe
-        )
-        return _outcome(replies.get())
+        self.service.submit(call, self.service.loop.call_soon_threadsafe)
+        try:
+            reply = replies.get(timeout=min(timeout + GRACE, threading.TIMEOUT_MAX))
+        except Empty:
+            raise self._stalled(timeout) from None
+        return _outcome(reply)
 
-    def run(self, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
-        """Run a coroutine on the node's event loop, from another thread."""
+    def run(self, work: Callable[[], Coroutine[Any, Any, T]], timeout: float | None = None) -> T:
+        """Run a coroutine on the node's event loop, from another thread, for at most `timeout`."""
         self._check_thread()
         if self.service.ended is not None:
             raise HostError(self.service.ended)
         future = asyncio.run_coroutine_threadsafe(work(), self.service.loop)
         try:
-            while not concurrent.futures.wait([future], timeout=1).done:
-                if future.cancelled() or not self.service.loop.is_running():
-                    raise HostError(f"{self.host.id} has stopped")
+            if not wait(future, self.service.loop, timeout):
+                raise self._stalled(timeout)
+            if future.cancelled():
+                raise HostError(f"{self.host.id} has stopped")
             return future.result()
         finally:
-            if self.service.loop.is_running():
-                future.cancel()  # after Ctrl-C
+            with suppress(RuntimeError):  # the loop is closed
+                future.cancel()  # after a timeout or Ctrl-C
+
+    def _stalled(self, timeout: float | None) -> Uncertain:
+        return Uncertain(
+            f"{self.host.id} did not respond within {timeout:g} s, perhaps because a method is "
+            "still running; the call may or may not be executed"
+        )
+
+    def _check_process(self) -> None:
+        if self._process != os.getpid():
+            raise HostError(FORKED.format(self.host.id))
 
     def _check_thread(self) -> None:
+        self._check_process()
         if asyncio._get_running_loop() is self.service.loop:
             raise RuntimeError("a blocking call would stall the node's event loop; use await")
 
@@ -203,12 +247,12 @@ class Proxy:
         call = runner.call_blocking if blocks else runner.call
         vars(self).update(_runner=runner, _blocks=blocks, _class=class_, _call=call)
         for name in class_.reads | class_.writes:
-            vars(self)[name] = _method(partial(call, CALL, name, name in class_.writes))
+            vars(self)[name] = _method(partial(call, INVOKE, name, name in class_.writes))
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_") or name not in self._class.values:
             raise AttributeError(f"the replicated object has no public attribute `{name}`")
-        return self._call(CALL, name, False, None)
+        return self._call(INVOKE, name, False, None)
 
     def __setattr__(self, name: str, value: object) -> None:
         raise AttributeError(f"cannot assign `{name}`: only its methods change a replicated object")

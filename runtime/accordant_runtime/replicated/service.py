@@ -176,6 +176,9 @@ class Service(ABC, Generic[M]):
     def _changed(self) -> None:
         """React to an applied entry or a restored snapshot, before clients are answered."""
 
+    def _applying(self, index: int, header: Header, body: object) -> None:
+        """Prepare for a batch that is about to be applied."""
+
     # --- the application -----------------------------------------------------------------------
 
     async def start(self, node: Node) -> None:
@@ -493,9 +496,12 @@ class Service(ABC, Generic[M]):
         if header is not None:
             self._submissions.ended(header)
             batch = self._awaited(header)
+            self._applying(index, header, body)
         commands = None if batch is None else batch.commands
         results = self.replica.apply(index, body, header, commands)
         self._changed()
+        # Only now, so that its clients still wait if the node has failed in the entry.
+        batch = batch and self._batches.pop(batch.header.number, None)
         if self._forwarded and header is not None:
             self._return_results(header, results)
         if batch is not None:
@@ -508,11 +514,9 @@ class Service(ABC, Generic[M]):
             self._go_on()
 
     def _awaited(self, header: Header) -> Batch | None:
-        """Take out the batch with that header, if it is of this node's clients."""
+        """Return the batch with that header, if it is of this node's clients."""
         batch = self._batches.get(header.number) if header.node == self.node.id else None
-        if batch is None or batch.header.incarnation != header.incarnation:
-            return None
-        return self._batches.pop(header.number)
+        return batch if batch and batch.header.incarnation == header.incarnation else None
 
     awaited = ("Install",)
     """The messages of the protocol that wait until the files are there that they need."""

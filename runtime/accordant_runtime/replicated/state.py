@@ -1,227 +1,336 @@
-"""An object's attributes as payloads, for snapshots and for comparing replicas.
+"""An exact encoding of object graphs: for snapshots, comparing replicas, arguments and results.
 
-A restored replica must behave like one that executed the log. So dicts keep their order, a mutable
-value that is referenced twice stays one value, and the containers of `collections` keep their type.
-Payloads express neither of the last two, so `_Shared` and `_Container` stand in for them.
+A restored replica must behave like one that executed the log. So the encoding keeps types, order,
+every attribute of an instance, and which references lead to one value (see shapes.py).
+
+Each attribute of the object is `_MARK` and a MessagePack array of its classes, its value and its
+nodes. A node is a mutable value, and others refer to it by number, so graphs may be cyclic and
+deep. An atom is itself, and any other value is an array that begins with its kind: the name of a
+standard type, the number of a class, or one of the constants below.
 """
 
 from __future__ import annotations
 
-import builtins
-import copy
-import dataclasses
-from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Iterable, Mapping
-from functools import cache
-from itertools import filterfalse
+import enum
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any, Final
 
 import msgspec
 
-from accordant_runtime.payloads import PayloadError, Record, decode, encode, register
+from accordant_runtime import payloads
+from accordant_runtime.integers import PACKED, from_bytes, to_bytes
+from accordant_runtime.payloads import REQUIRED, PayloadError, Record
+from accordant_runtime.replicated import legacy_state, shapes
+from accordant_runtime.replicated.shapes import ATOMS, OPTIONAL, STANDARD, Shape, shape_of
 
-_ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
-_SPECIAL: Final = (deque, defaultdict, Counter, OrderedDict)
-_MUTABLE: Final = frozenset({list, dict, set, bytearray, *_SPECIAL})
-_NAMED: Final[Mapping[str, Any]] = {
-    **{kind.__name__: kind for kind in _SPECIAL},
-    **{
-        n: vars(builtins)[n]
-        for n in ("int", "float", "bool", "str", "bytes", "list", "set", "dict")
-    },
-}
+DEEPEST: Final = 100
+"""How deeply tuples and other immutable values may be nested directly."""
 
-
-@dataclasses.dataclass
-class _Shared:
-    """A value with several references. Only the first has `value`."""
-
-    key: tuple[str, int]
-    value: Any
+_MARK: Final = b"\xc1"  # which begins no payload
+_NODE, _OWNER, _CLASS, _INTEGER, _TEXT = range(-1, -6, -1)
+_BY_NAME: Final[Mapping[str, Any]] = {kind.__name__: kind for kind in (*ATOMS, *STANDARD)}
+_NAMES: Final = {kind: name for name, kind in _BY_NAME.items()}
+_write: Final = msgspec.msgpack.Encoder().encode
+_read: Final = msgspec.msgpack.Decoder().decode
 
 
-@dataclasses.dataclass
-class _Container:
-    """One of `_SPECIAL`. `setting` is its maximal length, or the name of its default factory."""
+class _Writer:
+    """Encodes the attributes of `owner`, one after the other.
 
-    kind: str
-    setting: Any
-    content: Any
-
-
-register(_Shared, "accordant.Shared")
-register(_Container, "accordant.Container")
-
-
-@cache
-def _fields(kind: Any) -> tuple[str, ...]:
-    if issubclass(kind, msgspec.Struct):
-        return tuple(kind.__struct_fields__)
-    return tuple(f.name for f in dataclasses.fields(kind)) if dataclasses.is_dataclass(kind) else ()
-
-
-@cache
-def _defaults(kind: Any) -> dict[str, object]:
-    """Return the defaults of an instance's fields, as payloads fill them in."""
-    found: list[tuple[str, Any, Any]]
-    if issubclass(kind, msgspec.Struct):
-        given = zip(kind.__struct_fields__[::-1], kind.__struct_defaults__[::-1], strict=False)
-        found = [(name, one, getattr(one, "factory", None)) for name, one in given]
-    else:
-        found = [(f.name, f.default, f.default_factory) for f in dataclasses.fields(kind)]
-    defaults: dict[str, object] = dict.fromkeys(_fields(kind), dataclasses.MISSING)
-    empty: Any = (list, dict, set, tuple, frozenset)
-    return defaults | {name: make() if make in empty else one for name, one, make in found}
-
-
-@cache
-def _is_mutable(kind: Any) -> bool:
-    """Whether the identity of such a value matters. Sharing of the others is an accident."""
-    config = getattr(kind, "__dataclass_params__", None) or getattr(kind, "__struct_config__", None)
-    return kind in _MUTABLE or (config is not None and not config.frozen)
-
-
-def _set(value: Any, name: str, part: object) -> None:
-    if isinstance(value, msgspec.Struct):
-        msgspec.structs.force_setattr(value, name, part)
-    else:
-        object.__setattr__(value, name, part)
-
-
-def _tuple(like: Any, parts: Iterable[object]) -> Any:
-    return getattr(like, "_make", tuple)(parts)
-
-
-def _survey(values: Iterable[object]) -> tuple[set[int], set[Any]]:
-    """Return the ids of shared mutable values, and the types of all values but atoms."""
-    seen, shared, kinds = set[int](), set[int](), set[Any]()
-    stack: list[Any] = list(values)
-    while stack:
-        value = stack.pop()
-        kind: Any = type(value)
-        kinds.add(kind)
-        if _is_mutable(kind):
-            if id(value) in seen:
-                shared.add(id(value))
-                continue
-            seen.add(id(value))
-        if isinstance(value, dict):
-            parts: Any = value.values()
-        elif isinstance(value, list | tuple | deque):
-            parts = value
-        else:
-            parts = [getattr(value, name, None) for name in _fields(kind)]
-        if not _ATOMS.issuperset(map(type, parts)):
-            stack += filterfalse(lambda part: type(part) in _ATOMS, parts)
-    return shared, kinds
-
-
-class _Flattener:
-    def __init__(self, shared: set[int], comparing: bool) -> None:
-        self._comparing = comparing
-        self._shared = shared
-        self._keys: dict[int, tuple[str, int]] = {}
-        self._name, self._first = "", 0
-
-    def attribute(self, name: str, value: object) -> object:
-        # Keys count from each attribute's start, so that a new attribute changes no other.
-        self._name, self._first = name, len(self._keys)
-        return self._flat(value)
-
-    def _flat(self, value: Any) -> object:
-        if type(value) in _ATOMS:
-            return value
-        if id(value) not in self._shared:
-            return self._content(value)
-        if id(value) in self._keys:
-            return _Shared(self._keys[id(value)], None)
-        key = self._keys[id(value)] = self._name, len(self._keys) - self._first
-        return _Shared(key, self._content(value))
-
-    def _content(self, value: Any) -> object:
-        kind: Any = type(value)
-        flat = self._flat
-        if kind is list or kind is deque:
-            parts = [flat(part) for part in value]
-            return parts if kind is list else _Container("deque", value.maxlen, parts)
-        if kind is dict or kind in _SPECIAL:
-            entries = {key: flat(part) for key, part in value.items()}
-            factory = getattr(value, "default_factory", None)
-            name = getattr(factory, "__name__", "")
-            if factory is not None and _NAMED.get(name) is not factory:
-                raise PayloadError(f"the factory of a defaultdict is none of {', '.join(_NAMED)}")
-            return entries if kind is dict else _Container(kind.__name__, name, entries)
-        if isinstance(value, tuple):
-            return _tuple(value, map(flat, value))
-        fields = _fields(kind)
-        if fields and self._comparing:
-            defaults = _defaults(kind)
-            return {
-                name: flat(part)
-                for name in sorted(fields)
-                if type(part := getattr(value, name)) is not type(defaults[name])
-                or part != defaults[name]
-            }
-        if fields:
-            value = copy.copy(value)
-            for field in fields:
-                _set(value, field, flat(getattr(value, field)))
-        return value
-
-
-def save(attributes: Mapping[str, object], *, comparing: bool = False) -> dict[str, bytes]:
-    """Encode each attribute; `PayloadError` names one that cannot be encoded.
-
-    With `comparing`, the bytes are only for a digest. They lack the fields that have their default
-    value, so that adding such a field to a dataclass does not look like a divergence.
+    With `comparing`, the bytes are only for a digest, and equal on replicas that behave alike. They
+    lack what may differ by accident or after a permitted change of the code: the order of sets and
+    attributes, the identity of frozen values, cached properties, and fields with their default.
     """
-    shared, kinds = _survey(attributes.values())
-    plain = not shared and not any(k in _SPECIAL or (comparing and _fields(k)) for k in kinds)
-    flattener, saved = _Flattener(shared, comparing), {}
-    for name, value in sorted(attributes.items()):
+
+    def __init__(self, owner: object, comparing: bool, sentinels: Collection[int]) -> None:
+        self._owner, self._comparing, self._sentinels = owner, comparing, sentinels
+        self._numbers: dict[int, tuple[str, int]] = {}
+        self._careful = False  # about atoms that MessagePack lacks
+
+    def write(self, name: str, value: object) -> bytes:
+        # Nodes count from each attribute's start, so that a new attribute changes no other.
+        self._name = name
+        self._nodes: list[Any] = []
+        self._classes: dict[type, int] = {}
         try:
-            flat = value if plain else flattener.attribute(name, value)
-            saved[name] = encode(flat, keep_order=True)
-        except (PayloadError, RecursionError, AttributeError) as error:
-            raise PayloadError(f"the attribute `{name}` cannot be saved: {error}") from None
+            top = self._value(value, DEEPEST)
+            nodes = [self._content(node, DEEPEST) for node in self._nodes]  # which grows
+            classes = [(*shapes.describe(kind), [*shapes.declared(kind)]) for kind in self._classes]
+            if len({class_[:2] for class_ in classes}) < len(classes):
+                raise PayloadError("two classes have one name; see `payloads.register`")
+            return _MARK + _write(([] if self._comparing else classes, top, nodes))
+        except (OverflowError, UnicodeError):
+            if self._careful:
+                raise
+        for node in self._nodes:
+            del self._numbers[id(node)]
+        self._careful = True
+        return self.write(name, value)
+
+    def _kind(self, kind: type) -> object:
+        if kind in _NAMES:
+            return _NAMES[kind]
+        if self._comparing:
+            return payloads.name_of(kind)
+        return self._classes.setdefault(kind, len(self._classes))
+
+    def _value(self, value: Any, room: int, blind: int | None = None) -> Any:
+        """Encode a reference. `blind` is how many mutable values to expand in place of numbers."""
+        kind = type(value)
+        if kind in ATOMS:
+            return _atom(value) if self._careful else value
+        if value is self._owner:
+            return [_OWNER]
+        if isinstance(value, type):
+            if value not in ATOMS:
+                shape_of(value)
+            return [_CLASS, self._kind(value)]
+        shape = shape_of(kind)
+        if shape.fill is None:
+            if room <= 0:
+                raise PayloadError(f"immutable values are nested deeper than {DEEPEST}")
+            return self._content(value, room - 1, blind)
+        if id(value) in self._sentinels:
+            raise PayloadError(
+                f"a copy of this constant `{kind.__name__}` would not be equal to it; use an enum"
+            )
+        if blind is not None:
+            return self._content(value, DEEPEST, blind - 1) if blind else None
+        if self._comparing and shape.frozen and room > DEEPEST - 8:
+            return self._content(value, room - 1)
+        if id(value) not in self._numbers:
+            self._numbers[id(value)] = self._name, len(self._nodes)
+            self._nodes.append(value)
+        name, number = self._numbers[id(value)]
+        return [_NODE, number] if name == self._name else [_NODE, number, name]
+
+    def _content(self, value: Any, room: int, blind: int | None = None) -> list[Any]:
+        """Return the kind of a value, its attributes, and its parts."""
+        kind: Any = type(value)
+        shape = shape_of(kind)
+        parts, attributes = shape.parts(value), None
+        if shape.has_dict or shape.slots:
+            attributes = shape.attributes(value)
+        if kind not in STANDARD and isinstance(value, tuple):
+            parts, attributes = (), dict(zip(kind._fields, value, strict=True)) | (attributes or {})
+        if attributes:
+            if self._comparing:
+                attributes = dict(_compared(kind, attributes))
+            encoded = self._values([*attributes.values()], room, blind)
+            attributes = dict(zip(attributes, encoded, strict=True))
+        if self._comparing and kind in (set, frozenset):
+            # Numbers would depend on the order of iteration.
+            depth = 3 if blind is None else blind
+            return [self._kind(kind), *sorted(map(_write, self._values(parts, room, depth)))]
+        return [self._kind(kind), attributes, *self._values(parts, room, blind)]
+
+    def _values(self, parts: Sequence[Any], room: int, blind: int | None) -> Sequence[Any]:
+        if self._careful:
+            return [self._value(part, room, blind) for part in parts]
+        if ATOMS.issuperset(map(type, parts)):
+            return parts
+        return [part if type(part) in ATOMS else self._value(part, room, blind) for part in parts]
+
+
+def _atom(value: object) -> object:
+    if type(value) is int and value not in PACKED:
+        return [_INTEGER, to_bytes(value)]
+    if type(value) is str and not value.isascii():
+        try:
+            value.encode()
+        except UnicodeError:
+            return [_TEXT, value.encode(errors="surrogatepass")]
+    return value
+
+
+def _compared(kind: type, attributes: Mapping[str, object]) -> Iterator[tuple[str, object]]:
+    defaults, cached = shapes.declared(kind), shapes.caches(kind)
+    for name in sorted(attributes):
+        part, default = attributes[name], defaults.get(name, REQUIRED)
+        if name not in cached and (type(part) is not type(default) or part != default):
+            yield name, part
+
+
+class _Reader:
+    """Decodes attributes. Unless `strict`, an instance that no class fits becomes a `Record`."""
+
+    def __init__(self, saved: Mapping[str, bytes], owner: object, strict: bool) -> None:
+        self._owner, self._strict = owner, strict
+        self._classes: dict[str, list[tuple[Any, str, Sequence[str]]]] = {}
+        self._tops: dict[str, Any] = {}
+        self._nodes: dict[str, list[Any]] = {}
+        self._unfilled: dict[int, tuple[str, Any, list[Any]]] = {}
+        self._keyed: list[tuple[Any, int]] = []
+        for name in sorted(saved):
+            classes, self._tops[name], contents = _read(memoryview(saved[name])[1:])
+            self._classes[name] = [(self._class(*one[:2]), one[1], one[2]) for one in classes]
+            self._nodes[name] = nodes = [self._new(name, content[0]) for content in contents]
+            for node, content in zip(nodes, contents, strict=True):
+                self._unfilled[id(node)] = name, node, content
+
+    def read(self) -> dict[str, Any]:
+        # Keys must be complete when they are hashed: so dicts and sets last, and inner ones first.
+        nodes = [node for _, node, _ in reversed(self._unfilled.values())]
+        for node in sorted(nodes, key=lambda node: isinstance(node, dict | set)):
+            self._fill(node)
+        values = {name: self._value(name, top) for name, top in self._tops.items()}
+        for keys, size in self._keyed:
+            if len(keys) != size or not all(key in keys for key in keys):
+                raise PayloadError("a key has changed, or its hash depends on its container")
+        return values
+
+    def _class(self, module: str, name: str) -> Any:
+        kind = shapes.find(module, name)
+        if kind is not None:
+            shape_of(kind)
+        elif self._strict:
+            raise PayloadError(
+                f"no imported class is called `{name}`, or several are; keep old classes, and "
+                "import or register each before the node starts"
+            )
+        return kind
+
+    def _new(self, place: str, key: str | int) -> Any:
+        kind = _BY_NAME[key] if isinstance(key, str) else self._classes[place][key][0]
+        if kind is None:
+            return Record(self._classes[place][int(key)][1], {})
+        if shape_of(kind).fill is None:
+            raise PayloadError(f"`{kind.__name__}` was a mutable class")
+        return shape_of(kind).make()
+
+    def _fill(self, node: Any, hashed: bool = False) -> None:
+        if id(node) not in self._unfilled:
+            return
+        place, _, (key, attributes, *parts) = self._unfilled.pop(id(node))
+        for name, part in self._attributes(place, key, attributes, hashed).items():
+            shapes.assign(node, name, part)
+        if parts:
+            shape: Any = shape_of(type(node))
+            plain = ATOMS.issuperset(map(type, parts))
+            shape.fill(node, parts if plain else [self._value(place, p, hashed) for p in parts])
+            if not plain and isinstance(node, dict | set):
+                self._keyed.append((node, len(parts) // (1 + isinstance(node, dict))))
+
+    def _attributes(self, place: str, key: Any, encoded: Any, hashed: bool) -> dict[str, Any]:
+        """Return an instance's attributes, and the defaults of fields that its class has gained."""
+        found = {name: self._value(place, one, hashed) for name, one in (encoded or {}).items()}
+        kind, title, stored = (None, "", ()) if type(key) is str else self._classes[place][key]
+        declared = {} if kind is None else shapes.declared(kind)
+        if kind is None or [*declared] == stored:
+            return found
+        for name in stored:
+            if name in found and name not in declared:
+                raise PayloadError(f"`{title}` no longer has the stored `{name}`; {_KEEP}")
+        for name, default in declared.items():
+            if name not in stored and name not in found and default is not OPTIONAL:
+                if default is REQUIRED:
+                    raise PayloadError(f"the new `{title}.{name}` has no constant default; {_KEEP}")
+                found[name] = default.copy() if type(default) in (list, dict, set) else default
+        return found
+
+    def _value(self, place: str, encoded: Any, hashed: bool = False) -> Any:
+        """Decode a reference. With `hashed`, complete what the value's hash may depend on."""
+        if type(encoded) is not list:
+            return encoded
+        key = encoded[0]
+        if key == _NODE:
+            node = self._nodes[encoded[2] if len(encoded) > 2 else place][encoded[1]]
+            if hashed and type(node).__hash__ is not object.__hash__:
+                self._fill(node, hashed)
+            return node
+        if key == _OWNER:
+            return self._owner
+        if key == _CLASS:
+            name = encoded[1]
+            if type(name) is str:
+                return _BY_NAME[name]
+            kind, title, _ = self._classes[place][name]
+            return Record(title, {}) if kind is None else kind
+        if key == _INTEGER:
+            return from_bytes(encoded[1])
+        if key == _TEXT:
+            return encoded[1].decode(errors="surrogatepass")
+        parts = [self._value(place, part, hashed or key == "frozenset") for part in encoded[2:]]
+        if type(key) is str:
+            value = STANDARD[_BY_NAME[key]].make(*parts)
+            if key == "frozenset":
+                self._keyed.append((value, len(parts)))
+            return value
+        kind, title, _ = self._classes[place][key]
+        attributes = self._attributes(place, key, encoded[1], hashed)
+        if kind is None:
+            return Record(title, attributes or {"value": parts[0]})
+        return _immutable(kind, shape_of(kind), parts, attributes)
+
+
+_KEEP: Final = "keep the old class, and convert its values in a new version"
+
+
+def _immutable(kind: Any, shape: Shape, parts: list[Any], attributes: dict[str, Any]) -> object:
+    """Return an enum's member, or a named tuple."""
+    if issubclass(kind, enum.Enum):
+        try:
+            return shape.make(*parts)
+        except KeyError:
+            raise PayloadError(f"`{kind.__name__}` has no member {parts[0]}; {_KEEP}") from None
+    value = shape.make(*(attributes.pop(name) for name in kind._fields))
+    for name, part in attributes.items():
+        shapes.assign(value, name, part)
+    return value
+
+
+@contextmanager
+def _errors(prefix: str = "") -> Iterator[None]:
+    """Raise `PayloadError` for whatever a class's `__hash__` or `__eq__` raises, too."""
+    try:
+        yield
+    except PayloadError as error:
+        raise PayloadError(f"{prefix}{error}") from None
+    except Exception as error:
+        raise PayloadError(f"{prefix}{type(error).__name__}: {error!s:.200}") from None
+
+
+def save(
+    attributes: Mapping[str, object], *, comparing: bool = False, owner: object = None
+) -> dict[str, bytes]:
+    """Encode each attribute of `owner`; `PayloadError` names one that cannot be encoded."""
+    writer = _Writer(owner, comparing, shapes.sentinels(type(owner)))
+    saved = dict.fromkeys(attributes, b"")
+    for name in sorted(attributes):
+        with _errors(f"the attribute `{name}` cannot be saved: "):
+            saved[name] = writer.write(name, attributes[name])
     return saved
 
 
-def restore(saved: Mapping[str, bytes]) -> dict[str, Any]:
-    """Return the attributes that `save` encoded; raises `PayloadError`."""
-    shared: dict[tuple[str, int], object] = {}
+def restore(saved: Mapping[str, bytes], owner: object = None) -> dict[str, Any]:
+    """Return the attributes that `save` encoded, for a new `owner`; raises `PayloadError`."""
+    with _errors():
+        if any(data[:1] != _MARK for data in saved.values()):
+            return legacy_state.restore(saved)
+        values = _Reader(saved, owner, strict=True).read()
+    return {name: values[name] for name in saved}
 
-    def built(value: Any, key: tuple[str, int] | None = None) -> Any:
-        kind: Any = type(value)
-        if kind in _ATOMS:
-            return value
-        if kind is _Shared:
-            return shared[value.key] if value.value is None else built(value.value, value.key)
-        if kind is Record:
-            raise PayloadError(
-                f"no imported class `{value.__class_name__}` fits the stored fields "
-                f"{', '.join(vars(value))}; keep old classes, and give added fields a default"
-            )
-        if isinstance(value, tuple):
-            return _tuple(value, map(built, value))
-        content = value
-        if kind is _Container:
-            content, setting, make = value.content, value.setting, _NAMED[value.kind]
-            value = deque(content, setting) if make is deque else make()
-            if make is defaultdict:
-                value.default_factory = _NAMED.get(setting)
-        if key is not None:
-            shared[key] = value  # before its parts, which may refer to it
-        if isinstance(content, list):
-            parts = [built(part) for part in content]
-            value.clear()
-            value.extend(parts)
-        elif isinstance(content, dict):
-            for name, part in content.items():
-                value[name] = built(part)
-        else:
-            for field in _fields(kind):
-                _set(value, field, built(getattr(value, field)))
-        return value
 
-    return {name: built(decode(data)) for name, data in sorted(saved.items())}
+def dumps(value: object) -> bytes:
+    """Encode arguments or a result; raises `PayloadError`.
+
+    What only a payload can hold, such as a time with a library's time zone, is sent as one.
+    """
+    try:
+        if type(value) not in ATOMS:
+            return _Writer(None, False, {}).write("", value)
+    except PayloadError as error:
+        try:
+            return payloads.encode(value, keep_order=True)
+        except PayloadError:
+            raise error from None
+    return payloads.encode(value)
+
+
+def loads(data: bytes) -> Any:
+    """Return what `dumps` encoded; raises `PayloadError`."""
+    if data[:1] != _MARK:
+        return payloads.decode(data)
+    with _errors():
+        return _Reader({"": data}, None, strict=False).read()[""]

@@ -1,0 +1,175 @@
+"""What the bytecode of a user's class shows: its attributes, its calls, and whether it changed."""
+
+from __future__ import annotations
+
+import builtins
+import dataclasses
+import dis
+import inspect
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+from hashlib import sha256
+from types import CodeType, FunctionType, ModuleType
+from typing import Any
+
+
+def members(kind: type) -> dict[str, Any]:
+    """Return the attributes of a class and its bases."""
+    return {name: one for base in kind.__mro__[-2::-1] for name, one in vars(base).items()}
+
+
+def functions(member: Any) -> Iterator[FunctionType]:
+    """Yield the Python functions behind a method, a property or a decorator."""
+    if isinstance(member, FunctionType):
+        yield member
+        yield from functions(vars(member).get("__wrapped__"))
+    elif isinstance(member, staticmethod | classmethod):
+        yield from functions(member.__func__)
+    elif isinstance(member, property):
+        yield from (*functions(member.fget), *functions(member.fset))
+
+
+def methods(kind: type, only: str | None = None) -> Iterator[FunctionType]:
+    """Yield the functions of a class, overridden ones too; with `only`, those of that name."""
+    for base in kind.__mro__:
+        for name, member in vars(base).items():
+            if only in (None, name):
+                yield from functions(member)
+
+
+def _codes(code: CodeType) -> Iterator[CodeType]:
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _codes(constant)
+
+
+def assigned(kind: type, only: str | None = None) -> set[str]:
+    """Return the attributes that a class's methods assign to `self`."""
+    found = set()
+    for function in methods(kind, only):
+        own = function.__code__.co_varnames[:1]
+        for code in _codes(function.__code__):
+            loaded: object = None
+            for step in dis.get_instructions(code):
+                if step.opname == "STORE_ATTR" and loaded in own:
+                    found.add(step.argval)
+                if step.opname != "EXTENDED_ARG":  # one instruction may load two variables
+                    pair = "FAST" in step.opname and isinstance(step.argval, tuple)
+                    loaded = step.argval[-1] if pair else step.argval
+    return found
+
+
+def references(function: FunctionType) -> Iterator[tuple[object, str]]:
+    """Yield what a function names, such as `time.time`, each with its file and line."""
+    scope = {**vars(builtins), **function.__globals__}
+    local: dict[str, object] = {}  # imports, and variables of enclosing functions
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):  # not assigned yet
+            local[name] = cell.cell_contents
+    start = f"{function.__code__.co_filename}:{function.__code__.co_firstlineno}"
+    for default in (*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()):
+        yield default, start
+    if function.__code__.co_qualname.startswith("__create_fn__"):
+        return  # a dataclass's generated method has no lines; see `factories`
+    for code in _codes(function.__code__):
+        value: object = None
+        module, imported = None, False
+        for step in dis.get_instructions(code):
+            operation, name = step.opname, step.argval
+            if operation == "EXTENDED_ARG":
+                continue
+            if operation == "LOAD_GLOBAL":
+                value = scope.get(name)
+            elif operation in ("LOAD_ATTR", "LOAD_METHOD", "IMPORT_FROM"):
+                value = _attribute(module if operation == "IMPORT_FROM" else value, name)
+            elif operation == "IMPORT_NAME":
+                value = module = sys.modules.get(name)
+            elif operation.startswith(("LOAD_FAST", "LOAD_DEREF")):
+                value = local.get(name[-1] if isinstance(name, tuple) else name)
+            else:
+                if imported and operation.startswith(("STORE_FAST", "STORE_DEREF")):
+                    local[name[0] if isinstance(name, tuple) else name] = value
+                value = None
+            imported = operation.startswith("IMPORT")
+            if value is not None and not imported and step.positions is not None:
+                yield value, f"{code.co_filename}:{step.positions.lineno}"
+
+
+def _attribute(owner: object, name: str) -> object:
+    if isinstance(owner, ModuleType):
+        return vars(owner).get(name)  # wakes no lazy module
+    return getattr(owner, name, None) if isinstance(owner, type) else None
+
+
+def factories(kind: type) -> Iterator[tuple[object, str]]:
+    """Yield the default factories of a class's fields, each with the place of the class."""
+    fields = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ()
+    found: list[object] = [field.default_factory for field in fields]
+    found += (getattr(one, "factory", None) for one in getattr(kind, "__struct_defaults__", ()))
+    for factory in filter(callable, found):
+        place = f"class {kind.__qualname__}"
+        if factory not in (list, dict, set):
+            with suppress(OSError, TypeError):
+                place = f"{inspect.getfile(kind)}:{inspect.getsourcelines(kind)[1]}"
+        yield factory, place
+
+
+def reachable(start: list[FunctionType]) -> Iterator[tuple[object, str]]:
+    """Yield the references of functions, and of the user's functions and classes among them."""
+    waiting: list[Any] = list(start)
+    seen = set(map(id, waiting))
+    while waiting:
+        one = waiting.pop()
+        if isinstance(one, type):
+            found = [*factories(one), *((method, "") for method in methods(one))]
+        else:
+            found = [*references(one), *((inner, "") for inner in functions(one))]
+        for value, place in found:
+            if place:
+                yield value, place
+            if isinstance(value, FunctionType | type) and id(value) not in seen:
+                seen.add(id(value))
+                if not _is_library(value.__module__ or "", start):
+                    waiting.append(value)
+
+
+def _is_library(module: str, own: list[FunctionType]) -> bool:
+    package = module.partition(".")[0]
+    if any(package == (function.__module__ or "").partition(".")[0] for function in own):
+        return False
+    file = getattr(sys.modules.get(module), "__file__", None) or ""
+    installed = "site-packages" in file or "dist-packages" in file
+    return installed or package in sys.stdlib_module_names or package == "accordant_runtime"
+
+
+def _all_code(kind: type) -> Iterator[CodeType]:
+    own = list(methods(kind))
+    helpers: list[FunctionType] = []
+    for value, _ in reachable(own):
+        if isinstance(value, FunctionType | type) and not _is_library(value.__module__ or "", own):
+            helpers += methods(value) if isinstance(value, type) else [value]
+    for function in (*own, *helpers):
+        yield from _codes(function.__code__)
+
+
+def may_use(kind: type, attribute: str) -> bool:
+    """Whether a class or its helpers name an attribute, or use attributes by computed names."""
+    names = {attribute, "setattr", "__setattr__", "vars", "__dict__"}
+    return any(names.intersection(code.co_names) for code in _all_code(kind))
+
+
+def fingerprint(kind: type) -> bytes:
+    """Return a digest of the code of a class and of its helpers, without line numbers."""
+    parts = {
+        repr((code.co_name, code.co_code, code.co_names, *map(_constant, code.co_consts)))
+        for code in _all_code(kind)
+    }
+    return sha256(repr(sorted(parts)).encode()).digest()[:16]
+
+
+def _constant(value: object) -> str:
+    if isinstance(value, CodeType):
+        return ""
+    return repr(sorted(map(repr, value)) if isinstance(value, frozenset) else value)
