@@ -112,7 +112,7 @@ def _renamed(function: Any) -> Any:
     return copy
 
 
-Renamed = type("Shop", (), {n: _renamed(f) for n, f in vars(Shop).items() if callable(f)})
+Renamed = type("Renamed", (), {n: _renamed(f) for n, f in vars(Shop).items() if callable(f)})
 
 ITEMS, NODES = st.integers(0, 3), st.integers(0, 2)
 
@@ -164,6 +164,9 @@ class Model(RuleBasedStateMachine):
     async def start(self, item: int) -> None:
         await self.nodes.start(Shop)
         assert await self.nodes["s1"].order(item) == self.plain.order(item)
+        # Before that, a replay under another name is as good as the original, and is accepted.
+        services = [self.service(id) for id in self.nodes]
+        await until(lambda: all(one._replay.record.changed.get("orders") for one in services))
 
     @invariant()
     @on_loop
