@@ -115,6 +115,9 @@ def _renamed(function: Any) -> Any:
 Renamed = type("Renamed", (), {n: _renamed(f) for n, f in vars(Shop).items() if callable(f)})
 
 ITEMS, NODES = st.integers(0, 3), st.integers(0, 2)
+CALLS = st.lists(
+    st.tuples(NODES, st.sampled_from(["order", "delay", "refuse"]), ITEMS), min_size=2, max_size=6
+)
 
 
 def on_loop(step: Callable[..., Coroutine[Any, Any, None]]) -> Any:
@@ -163,7 +166,7 @@ class Model(RuleBasedStateMachine):
     @on_loop
     async def start(self, item: int) -> None:
         await self.nodes.start(Shop)
-        assert await self.nodes["s1"].order(item) == self.plain.order(item)
+        await self.make([(0, "order", item), (0, "delay", item)])
         # Before that, a replay under another name is as good as the original, and is accepted.
         services = [self.service(id) for id in self.nodes]
         await until(lambda: all(one._replay.record.changed.get("orders") for one in services))
@@ -173,8 +176,10 @@ class Model(RuleBasedStateMachine):
     async def all_agree(self) -> None:
         await self.agree(list(self.nodes.cluster))
 
-    @rule(node=NODES, method=st.sampled_from(["order", "delay", "refuse"]), item=ITEMS)
-    @on_loop
+    async def make(self, calls: list[Any]) -> None:
+        for call in calls:
+            await self.call(*call)
+
     async def call(self, node: int, method: str, item: int) -> None:
         call = getattr(self.nodes[self.id(node)], method)(item)
         try:
@@ -186,9 +191,10 @@ class Model(RuleBasedStateMachine):
         else:
             assert await call == expected
 
-    @rule(node=NODES, item=ITEMS)
+    @rule(calls=CALLS, node=NODES, item=ITEMS)
     @on_loop
-    async def read(self, node: int, item: int) -> None:
+    async def call_and_read(self, calls: list[Any], node: int, item: int) -> None:
+        await self.make(calls)
         assert await self.nodes[self.id(node)].refused(item) == self.plain.refusals.get(item, 0)
 
     @rule(node=NODES)
@@ -196,37 +202,43 @@ class Model(RuleBasedStateMachine):
     async def snapshot(self, node: int) -> None:
         await self.compact(self.id(node))
 
-    @rule(node=st.none() | NODES, kill=st.booleans())
+    @rule(node=st.none() | NODES, calls=CALLS, kill=st.booleans())
     @on_loop
-    async def restart(self, node: int | None, kill: bool) -> None:
+    async def restart(self, node: int | None, calls: list[Any], kill: bool) -> None:
+        await self.make(calls)
         ids = list(self.nodes.cluster) if node is None else [self.id(node)]
         await self.nodes.stop(*ids, kill=kill)
         await self.nodes.start(Shop, *ids)
 
     @rule(
         node=NODES,
-        class_=st.sampled_from([Renamed, Canary, NewParameter, Stricter]),
+        classes=st.permutations([Renamed, Canary, NewParameter, Stricter]),
+        calls=CALLS,
         kill=st.booleans(),
         snapshot=st.booleans(),
     )
     @on_loop
     async def deploy_and_roll_back(
-        self, node: int, class_: type, kill: bool, snapshot: bool
+        self, node: int, classes: list[type], calls: list[Any], kill: bool, snapshot: bool
     ) -> None:
         id = self.id(node)
-        await self.nodes.stop(id, kill=kill)
-        try:
-            await self.nodes.start(class_, id)
+        for class_ in classes[:2]:
+            if snapshot:
+                await self.compact(id)
+            await self.make(calls)
             await self.agree([id])
-        except (HostError, replicated.Uncertain) as error:
-            if class_ is Canary or not re.search("No data is lost|previous code", str(error)):
-                raise
-        else:
+            await self.nodes.stop(id, kill=kill)
+            try:
+                await self.nodes.start(class_, id)
+                await self.agree([id])
+            except HostError as error:
+                if class_ is Canary or not re.search("No data is lost|previous code", str(error)):
+                    raise
             if snapshot and class_ is Canary:
                 await self.compact(id)
-        if id in self.nodes:
-            await self.nodes.stop(id, kill=kill or class_ is not Canary)
-        await self.nodes.start(Shop, id)
+            if id in self.nodes:
+                await self.nodes.stop(id, kill=kill)
+            await self.nodes.start(Shop, id)
 
     @rule(node=NODES, class_=st.sampled_from([NewParameter, Stricter, Shop]))
     @on_loop
@@ -246,15 +258,15 @@ class Model(RuleBasedStateMachine):
         await self.nodes.start(Shop)
 
 
-@pytest.mark.default_cases("1-3")
-@pytest.mark.parametrize(("size", "examples"), [(1, 3), (1, 25), (3, 15)])
+@pytest.mark.default_cases("1-2")
+@pytest.mark.parametrize(("size", "examples"), [(1, 2), (1, 25), (3, 12)])
 def test_a_replicated_object_behaves_like_a_plain_one(
     size: int, examples: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(object_service, "TICK", 0.03)
     chosen = settings(
         max_examples=examples,
-        stateful_step_count=10,
+        stateful_step_count=8,
         deadline=None,
         database=None,
         phases=[Phase.generate],  # each restart takes an election, so shrinking takes too long
