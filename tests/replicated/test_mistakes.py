@@ -18,13 +18,14 @@ from pathlib import Path
 from typing import Any
 from zoneinfo import ZoneInfo
 
+import msgspec
 import pytest
 from accordant_runtime import ConfigError, replicated
-from accordant_runtime.payloads import PayloadError
+from accordant_runtime.payloads import PayloadError, encode
 from accordant_runtime.replicated import state
 from accordant_runtime.replicated.batch import Header, pack
 from accordant_runtime.replicated.classes import Class, versions
-from accordant_runtime.replicated.errors import outcome
+from accordant_runtime.replicated.errors import outcome, returned
 from accordant_runtime.replicated.objects import INVOKE, ObjectMachine
 from accordant_runtime.replicated.outcomes import Outcomes
 
@@ -88,7 +89,7 @@ def call(machine: ObjectMachine, method: str, *arguments: object) -> Any:
 @pytest.mark.parametrize("size", [0, 300_000])
 def test_the_call_that_stores_an_unsavable_value_reports_it(size: int) -> None:
     machine = ObjectMachine(versions(Store))
-    for _ in range(8):  # which uses up the budget for the large state
+    for _ in range(4):  # which uses up the budget for the large state
         call(machine, "put", "many", list(range(size)))
     with pytest.raises(PayloadError, match=r"`callback` was executed, but the attribute `items`"):
         call(machine, "callback", "a")
@@ -98,8 +99,11 @@ def test_the_call_that_stores_an_unsavable_value_reports_it(size: int) -> None:
             call(machine, "callback", "c")
 
 
-def test_a_read_adds_no_key_to_a_defaultdict() -> None:
+@pytest.mark.parametrize("size", [0, 300_000])
+def test_a_read_adds_no_key_to_a_defaultdict(size: int) -> None:
     machine = ObjectMachine(versions(Store))
+    for _ in range(4):
+        call(machine, "put", "many", list(range(size)))
     with pytest.raises(KeyError):
         call(machine, "members", "a")
     call(machine, "group", "a")
@@ -176,6 +180,23 @@ def test_a_call_that_a_member_cannot_run_is_refused(tmp_path: Path) -> None:
         await until(lambda: not nodes.runners["s1"].service._reports.lacking(1, "clear", 0, ()))
         await nodes["s1"].clear()
         assert await nodes["s2"].items == {}
+
+    run(body, tmp_path)
+
+
+def test_a_member_of_the_previous_release_gets_payloads(tmp_path: Path) -> None:
+    async def body(nodes: Replicas) -> None:
+        await nodes.start(Store, "s1", "s2")
+        for runner in nodes.runners.values():
+            runner.service.received("s3", b"H" + msgspec.msgpack.encode([[1], 0, {}]))
+        with pytest.raises(PayloadError, match="`deque`"):
+            await nodes["s1"].put("a", deque())
+        await nodes["s1"].put("a", ticket := Ticket())
+        assert [await one.items for one in nodes.values()] == [{"a": ticket}] * 2
+        service, log = nodes.runners["s1"].service, nodes.code("s1").entry.values()
+        assert any(encode(ticket) in entry for entry in log if entry)
+        reply = service.read_replies(service.pack_replies([returned(ticket)]) or b"")
+        assert reply == [b"r" + encode(ticket)]
 
     run(body, tmp_path)
 

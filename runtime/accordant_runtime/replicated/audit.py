@@ -18,7 +18,7 @@ from accordant_common.files import write_atomically
 
 from accordant_runtime.payloads import PayloadError, encode
 from accordant_runtime.replicated.objects import ObjectMachine
-from accordant_runtime.replicated.shapes import ATOMS
+from accordant_runtime.replicated.shapes import ATOMS, STANDARD
 from accordant_runtime.replicated.watch import survey
 
 Digests: TypeAlias = dict[str, tuple[bytes, bool]]
@@ -61,7 +61,7 @@ def replayed(machine: ObjectMachine, record: Record) -> list[str]:
     class_ = machine.class_
     class_.check_takes(record.changed)
     found = record_of(machine, b"").digests
-    if not record.code:  # such digests can be reproduced for trees of built-in containers only
+    if not record.code:  # such digests can be reproduced for trees of standard types only
         attributes = class_.attributes(machine.instance)
         trees = survey(attributes.values()).is_tree
         for name in attributes.keys() & record.digests.keys():
@@ -74,7 +74,7 @@ def replayed(machine: ObjectMachine, record: Record) -> list[str]:
 
 
 def _is_built_in(value: object) -> bool:
-    return survey([value]).kinds <= {list, dict, set, tuple, frozenset}
+    return survey([value]).kinds <= STANDARD.keys()  # payloads refuse those of `collections`
 
 
 def differences(one: Digests, other: Digests) -> list[str]:

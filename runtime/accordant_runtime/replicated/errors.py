@@ -45,8 +45,20 @@ def returned(value: object) -> bytes:
     try:
         return _RESULT + state.dumps(value)
     except (PayloadError, MemoryError) as error:
-        reason = str(error) or "out of memory"
-        return raised(PayloadError(f"the method was executed, but its result is lost: {reason}"))
+        return _lost(error)
+
+
+def as_payload(reply: bytes) -> bytes:
+    """Return a reply for a node that reads only payloads."""
+    try:
+        return _RESULT + encode(outcome(reply), keep_order=True) if reply[:1] == _RESULT else reply
+    except PayloadError as error:
+        return _lost(error)
+
+
+def _lost(error: Exception) -> bytes:
+    reason = str(error) or "out of memory"
+    return raised(PayloadError(f"the method was executed, but its result is lost: {reason}"))
 
 
 def raised(error: BaseException) -> bytes:

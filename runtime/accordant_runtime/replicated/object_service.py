@@ -23,7 +23,7 @@ from accordant_runtime.replicated.audit import Audit
 from accordant_runtime.replicated.batch import Arguments, Header
 from accordant_runtime.replicated.classes import Class, mismatch
 from accordant_runtime.replicated.determinism import at
-from accordant_runtime.replicated.errors import ReplicaError, Unavailable, Uncertain
+from accordant_runtime.replicated.errors import ReplicaError, Unavailable, Uncertain, as_payload
 from accordant_runtime.replicated.members import is_member, voters
 from accordant_runtime.replicated.objects import (
     CALL,
@@ -247,9 +247,10 @@ class ObjectService(Service[ObjectMachine]):
         return partial(TypeError, f"{self.classes[newest].name}.{method}(): {reason}")
 
     def pack_replies(self, replies: Sequence[bytes]) -> bytes | None:
-        """Encode replies, unless their state is known to be wrong or a member cannot read them."""
-        unfit = self._replay.record.diverged or self._reports.need_payloads()
-        return None if unfit else _encode(replies)
+        """Encode replies, unless they come from a state that is known to be wrong."""
+        if self._replay.record.diverged:
+            return None
+        return _encode([*map(as_payload, replies)] if self._reports.need_payloads() else replies)
 
     def read_replies(self, body: bytes) -> list[bytes]:
         """Decode replies."""
@@ -339,7 +340,12 @@ class ObjectService(Service[ObjectMachine]):
         if self._replay.repair_from is None:
             error = ReplicaError(f"{reason}. {ADVICE}")
             self.end(f"{self.node.id}: {error}")
-            self.loop.call_later(_LAST_WORDS, self.node.fail, error)
+            self.loop.call_later(_LAST_WORDS, self._give_up, error)
+
+    def _give_up(self, error: ReplicaError) -> None:
+        if not (self._stopping or getattr(self.node, "failed", False) or self.replica.is_loading):
+            self._replay.keep(self.machine)  # again, with the calls that were under way
+        self.node.fail(error)
 
     def _tell(self, *, asks: bool = False) -> None:
         body = _REPORT + _encode(msgspec.structs.replace(self._report, asks=asks))

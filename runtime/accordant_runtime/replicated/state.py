@@ -312,20 +312,33 @@ def restore(saved: Mapping[str, bytes], owner: object = None) -> dict[str, Any]:
     return {name: values[name] for name in saved}
 
 
-def dumps(value: object) -> bytes:
+def dumps(value: Any) -> bytes:
     """Encode arguments or a result; raises `PayloadError`.
 
-    What only a payload can hold, such as a time with a library's time zone, is sent as one.
+    Two kinds of values are sent as payloads: those that are plain MessagePack, for speed, and
+    those that only a payload can hold, such as a time with a library's time zone.
     """
+    if type(value) in ATOMS or _are_plain_arguments(value):
+        try:
+            return _write(value)
+        except (OverflowError, UnicodeError):
+            pass
     try:
-        if type(value) not in ATOMS:
-            return _Writer(None, False, {}).write("", value)
+        return _Writer(None, False, ()).write("", value)
     except PayloadError as error:
         try:
             return payloads.encode(value, keep_order=True)
         except PayloadError:
             raise error from None
-    return payloads.encode(value)
+
+
+def _are_plain_arguments(value: Any) -> bool:
+    if type(value) is not list or len(value) != 2:
+        return False
+    positional, named = value
+    if type(positional) is not list or type(named) is not dict:
+        return False
+    return ATOMS.issuperset(map(type, (*positional, *named, *named.values())))
 
 
 def loads(data: bytes) -> Any:

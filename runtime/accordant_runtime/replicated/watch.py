@@ -25,10 +25,10 @@ from accordant_runtime.replicated import shapes, state
 from accordant_runtime.replicated.classes import Class
 from accordant_runtime.replicated.shapes import ATOMS, STANDARD, shape_of
 
-_PER_ENTRY: Final = 20_000
-"""Values that surveys may visit for each entry: about the time that syncing it takes."""
-_PER_MILLISECOND: Final = 2_000
-_MOST: Final = 1_000_000
+_PER_ENTRY: Final = 10_000
+"""Values that surveys of a smaller state may visit for each entry: about the time of its sync."""
+_PER_MILLISECOND: Final = 500
+_MOST: Final = 500_000
 _OVERHEAD: Final = 30
 """What a survey costs, in values, even if there are none."""
 
@@ -37,7 +37,7 @@ _OVERHEAD: Final = 30
 class Survey:
     """Of a state: how many values it has, how many of them cannot be saved, and their types.
 
-    `is_tree` means that no list, dict or set has two references.
+    `is_tree` means that no built-in mutable container has two references.
     """
 
     size: int = 0
@@ -82,7 +82,7 @@ def survey(values: Iterable[object], owner: object = None) -> Survey:
         level = list(compress(level, map(not_, map(ATOMS.__contains__, map(type, level)))))
         new = dict(zip(map(id, level), level, strict=True))
         if found.is_tree and (len(new) < len(level) or not seen.isdisjoint(new)):
-            ids = [id(value) for value in level if type(value) in (list, dict, set)]
+            ids = [id(value) for value in level if type(value) in (list, dict, set, bytearray)]
             found.is_tree = len(set(ids) - seen) == len(ids)
         for known in seen.intersection(new):
             del new[known]
@@ -112,12 +112,14 @@ class Watch:
     def __init__(self) -> None:
         self._last = Survey()
         self._current = False  # whether no call has run since the last survey
+        self._nested = False  # whether it found a defaultdict that is not itself an attribute
         self._credit, self._time = _MOST, 0
         self._watched: set[str] = set()
 
     def earn(self, time: int) -> None:
         """Note an entry with that time."""
-        earned = _PER_ENTRY + _PER_MILLISECOND * max(time - self._time, 0)
+        earned = _PER_MILLISECOND * max(time - self._time, 0)
+        earned += _PER_ENTRY if self._last.size <= _PER_ENTRY else 0
         self._credit, self._time = min(self._credit + earned, _MOST), time
 
     def _survey(self, class_: Class, instance: object) -> None:
@@ -127,6 +129,7 @@ class Watch:
             found.refused = int(_problem(class_, instance) is not None)
             found.size *= 10
         self._last, self._current = found, True
+        self._nested = bool(found.defaultdicts) and len(found.defaultdicts) > len(_direct(values))
         self._credit -= found.size + _OVERHEAD
 
     def before(self, class_: Class, instance: object, method: str) -> bool:
@@ -150,9 +153,11 @@ class Watch:
     @contextmanager
     def reading(self, class_: Class, instance: object) -> Iterator[None]:
         """Run a read, and then remove the keys that it has added to any `defaultdict`."""
-        if not self._current and (self._last.defaultdicts or self._credit > 0):
+        if not self._current and (self._nested or self._credit > 0):
             self._survey(class_, instance)
         found = self._last.defaultdicts
+        if not self._current:
+            found = _direct(class_.attributes(instance).values())
         sizes = list(map(len, found))
         try:
             yield
@@ -164,6 +169,10 @@ class Watch:
 
 
 _EMPTY: Final = Survey()
+
+
+def _direct(values: Iterable[Any]) -> list[defaultdict[Any, Any]]:
+    return list({id(value): value for value in values if type(value) is defaultdict}.values())
 
 
 def _problem(class_: Class, instance: object) -> str | None:
