@@ -15,6 +15,7 @@ import uuid
 from collections import defaultdict, deque
 from dataclasses import dataclass, field
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from zoneinfo import ZoneInfo
 
@@ -52,6 +53,9 @@ class Store:
 
     def gamble(self) -> None:
         self.put("voucher", uuid.uuid4())
+
+    def give_up(self) -> None:
+        raise KeyboardInterrupt
 
     def interrupt(self) -> None:
         signal.raise_signal(signal.SIGUSR1)
@@ -111,11 +115,15 @@ def test_a_read_adds_no_key_to_a_defaultdict(size: int) -> None:
     assert machine.instance.groups == {"a": {"members": {}}}
 
 
-def test_an_exit_from_a_signal_handler_is_not_the_methods() -> None:
-    before = signal.signal(signal.SIGUSR1, lambda *_: sys.exit())
+@pytest.mark.parametrize("handler", [lambda *_: sys.exit(), signal.default_int_handler])
+def test_only_a_signal_interrupts_a_method(handler: Any) -> None:
+    machine = ObjectMachine(versions(Store))
+    with pytest.raises(replicated.RemoteError, match="KeyboardInterrupt"):
+        call(machine, "give_up")
+    before = signal.signal(signal.SIGUSR1, handler)
     try:
-        with pytest.raises(SystemExit):
-            call(ObjectMachine(versions(Store)), "interrupt")
+        with pytest.raises((SystemExit, KeyboardInterrupt)):
+            call(machine, "interrupt")
     finally:
         signal.signal(signal.SIGUSR1, before)
 
@@ -162,6 +170,8 @@ def test_clocks_and_randomness_are_found_with_their_lines() -> None:
     assert "@dataclass" in found.pop("uuid.uuid4")
     assert found.keys() == {"time.time", "datetime.now", "random.shuffle", "secrets.token_hex"}
     assert all(name.partition(".")[2] in line for name, line in found.items())
+    unseeded = Class(lambda: SimpleNamespace(dice=random.Random(), n=0))
+    assert [name for _, name, _ in unseeded.hazards()] == ["dice"]
 
 
 def test_a_call_that_a_member_cannot_run_is_refused(tmp_path: Path) -> None:
@@ -229,6 +239,17 @@ def test_a_replay_never_turns_a_success_into_a_failure(tmp_path: Path) -> None:
             assert "raises ValueError: no value, but the call succeeded in the last run" in reason
         await nodes.start(Store)
         assert await nodes["s1"].items == {"a": None}
+
+    run(body, tmp_path, 1)
+
+
+def test_a_replay_never_turns_a_failure_into_a_success(tmp_path: Path) -> None:
+    async def body(nodes: Replicas) -> None:
+        await nodes.start(Picky)
+        with pytest.raises(ValueError, match="no value"):
+            await nodes["s1"].put("a")
+        await nodes.stop(kill=True)
+        assert "`put`, which succeeds, but raised" in await nodes.refusal(Store, "s1")
 
     run(body, tmp_path, 1)
 

@@ -125,7 +125,7 @@ WRAPPERS: list[Callable[[Any, Any, Any], Any]] = [
     lambda key, a, b: Random(1),
     lambda key, a, b: Untracked(content=a),
     lambda key, a, b: {Plain(a): b},
-    *(lambda key, a, b, kind=kind: kind(a) for kind in (Job, Key, Price, Doubled, Plain, Guarded)),  # type: ignore[misc]
+    *(lambda key, a, b, kind=kind: kind(a) for kind in (Job, Key, Price, Doubled, Plain, Guarded)),
 ]
 
 
@@ -286,7 +286,7 @@ def test_a_missing_class_is_a_record_in_arguments_and_an_error_in_state() -> Non
     data = state.dumps([Plain(1), Color.RED]).replace(b"Plain", b"Plane").replace(b"Col", b"Dol")
     plane, red = state.loads(data)
     assert (type(plane), plane.content, red.value) == (Record, 1, "RED")
-    with pytest.raises(PayloadError, match="no imported class is called `(Plane|Dolor)`"):
+    with pytest.raises(PayloadError, match=r"no imported class is called `(Plane|Dolor)`"):
         state.restore({"a": data})
 
 

@@ -90,7 +90,8 @@ class Class:
             pass  # a built-in class, refused below
         self.make, self.dropped = make, frozenset(dropped)
         sample = make()
-        self.kind = kind = type(sample)
+        kind: Any = type(sample)
+        self.kind: type = kind
         self.name = kind.__name__
         if isinstance(sample, dict | list | set | deque | bytearray):
             raise ClassError(f"{self.name} is a container; keep the container in an attribute")
@@ -141,7 +142,10 @@ class Class:
         """Return where the methods that change the state use a clock or randomness."""
         members = source.members(self.kind)
         outside = {f for n in self.reads | self.values for f in source.functions(members.get(n))}
-        return determinism.hazards([f for f in source.methods(self.kind) if f not in outside])
+        found = determinism.hazards([f for f in source.methods(self.kind) if f not in outside])
+        again = self.changed(self.save(self.make(), comparing=True), comparing=True)
+        initial = f"the initial values of {self.name}"
+        return found + [(initial, name, "a constant") for name in again if again[name]]
 
     def save(self, instance: object, *, comparing: bool = False) -> dict[str, bytes]:
         """Encode each attribute; one that was deleted is empty. Raises `PayloadError`."""

@@ -16,7 +16,7 @@ from accordant_runtime.replicated.shapes import ATOMS, assign
 
 _NAMED: Final[Mapping[str, Any]] = {
     kind.__name__: kind
-    for kind in (*ATOMS, list, set, dict, deque, defaultdict, Counter, OrderedDict)
+    for kind in ATOMS | {list, set, dict, deque, defaultdict, Counter, OrderedDict}
 }
 
 

@@ -234,17 +234,15 @@ class ObjectService(Service[ObjectMachine]):
         if self.disk.full:
             return partial(Unavailable, f"the disk is full ({', '.join(self.disk.full)})")
         method, newest = name.decode(), max(self.classes)
-        reason = None
-        for version in sorted({self.machine.version or newest, newest}):
-            parameters = self.classes[version].methods.get(method)
-            if parameters is None:
+        if reason := mismatch(self.classes[newest].methods[method], *form):
+            return partial(TypeError, f"{self.classes[newest].name}.{method}(): {reason}")
+        for version, class_ in self.classes.items():
+            if version < self.machine.version or method not in class_.methods:
                 continue
-            if (reason := mismatch(parameters, *form)) is None:
-                if lacking := self._reports.lacking(version, method, *form):
-                    nodes = ", ".join(lacking)
-                    return partial(Unavailable, f"the code on {nodes} cannot run this `{method}`")
-                return None
-        return partial(TypeError, f"{self.classes[newest].name}.{method}(): {reason}")
+            fits = not mismatch(class_.methods[method], *form)
+            if fits and (lacking := ", ".join(self._reports.lacking(version, method, *form))):
+                return partial(Unavailable, f"the code on {lacking} cannot run this `{method}`")
+        return None
 
     def pack_replies(self, replies: Sequence[bytes]) -> bytes | None:
         """Encode replies, unless they come from a state that is known to be wrong."""

@@ -11,6 +11,7 @@ in `data`, or names the files that it is cut into.
 from __future__ import annotations
 
 import asyncio
+import dis
 import signal
 import threading
 import traceback
@@ -285,10 +286,14 @@ def is_interrupt(error: BaseException) -> bool:
     """Whether a signal raised an exception in a method, and so on this replica alone."""
     if threading.current_thread() is not threading.main_thread():
         return False
-    if isinstance(error, KeyboardInterrupt):
-        return True
     if isinstance(error, Exception):  # too frequent for a search; comparing replicas finds it
         return False
+    last = error.__traceback__
+    while last is not None and last.tb_next is not None:
+        last = last.tb_next
+    explicit = last and dis.opname[last.tb_frame.f_code.co_code[last.tb_lasti]] == "RAISE_VARARGS"
+    if isinstance(error, KeyboardInterrupt) and not explicit:
+        return True
     handlers = map(signal.getsignal, signal.valid_signals())
     codes = {getattr(getattr(one, "func", one), "__code__", None) for one in handlers}
     return any(frame.f_code in codes for frame, _ in traceback.walk_tb(error.__traceback__))

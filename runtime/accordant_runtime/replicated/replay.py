@@ -54,7 +54,7 @@ class Replay:
         """Whether the record's index is yet to be reached."""
         self._before = self.record.code
         self._entry: tuple[int, int] | None = None  # the index and time of the one being applied
-        self._waived = False
+        self._body, self._waived = b"", False
 
     def own_state(self, base: int) -> bytes | None:
         """Return the snapshot to start from, if the log after `base` is not to be replayed."""
@@ -98,6 +98,7 @@ class Replay:
     def begin(self, index: int, header: Header, body: bytes) -> None:
         """Prepare for an entry."""
         entry = self._entry = index, header.time
+        self._body = body
         if entry in self.outcomes.known and self.outcomes.known[entry] is None:
             with suppress(BatchError):
                 for method in sorted({*filter(None, map(method_of, read_commands(body)))}):
@@ -142,10 +143,12 @@ class Replay:
                 continue
             remedy = _OLD_CODE if chosen else remedy
             self._stop(f"{what}. No data is lost. {remedy}; or {skipping(index, failed.method)}")
-        if before and before.difference(machine.failed, machine.skipped):
+        if before and (now := before.difference(machine.failed, machine.skipped)):
+            method = method_of(read_commands(self._body)[min(now)]) or ""
             self._stop(
-                f"a call in entry {index} of the log succeeds, but it raised or was skipped in the "
-                "last run. No data is lost. Start the node with the code and options of that run"
+                f"entry {index} of the log calls `{method}`, which succeeds, but raised or was "
+                "skipped in the last run. No data is lost. Start the node with the code that wrote "
+                f"the log; or {skipping(index, method)}"
             )
 
     @property

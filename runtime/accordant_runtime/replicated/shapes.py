@@ -32,7 +32,7 @@ from accordant_runtime import payloads
 from accordant_runtime.payloads import REQUIRED, PayloadError, Record
 from accordant_runtime.replicated import source
 
-ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
+ATOMS: Final[frozenset[type]] = frozenset({str, bytes, int, float, bool, type(None)})
 
 
 @dataclasses.dataclass(frozen=True)
@@ -203,12 +203,17 @@ def caches(kind: type) -> frozenset[str]:
     return frozenset(name for name, member in members if isinstance(member, cached_property))
 
 
-@cache
-def sentinels(kind: type) -> dict[int, object]:
-    """Return, by id, the constants that a class's code names and that compare by identity.
+def sentinels(instance: object) -> dict[int, object]:
+    """Return, by id, the constants that an instance's class names and that compare by identity.
 
     A restored copy of one would not be equal to it.
     """
+    kind: Any = type(instance)
+    return _sentinels(kind)
+
+
+@cache
+def _sentinels(kind: type) -> dict[int, object]:
     named = [value for value, _ in source.reachable(list(source.methods(kind)))]
     return {
         id(value): value

@@ -14,7 +14,7 @@ from __future__ import annotations
 import enum
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import msgspec
 
@@ -29,7 +29,7 @@ DEEPEST: Final = 100
 
 _MARK: Final = b"\xc1"  # which begins no payload
 _NODE, _OWNER, _CLASS, _INTEGER, _TEXT = range(-1, -6, -1)
-_BY_NAME: Final[Mapping[str, Any]] = {kind.__name__: kind for kind in (*ATOMS, *STANDARD)}
+_BY_NAME: Final[Mapping[str, Any]] = {kind.__name__: kind for kind in ATOMS.union(STANDARD)}
 _NAMES: Final = {kind: name for name, kind in _BY_NAME.items()}
 _write: Final = msgspec.msgpack.Encoder().encode
 _read: Final = msgspec.msgpack.Decoder().decode
@@ -77,7 +77,7 @@ class _Writer:
 
     def _value(self, value: Any, room: int, blind: int | None = None) -> Any:
         """Encode a reference. `blind` is how many mutable values to expand in place of numbers."""
-        kind = type(value)
+        kind: Any = type(value)
         if kind in ATOMS:
             return _atom(value) if self._careful else value
         if value is self._owner:
@@ -206,7 +206,8 @@ class _Reader:
         for name, part in self._attributes(place, key, attributes, hashed).items():
             shapes.assign(node, name, part)
         if parts:
-            shape: Any = shape_of(type(node))
+            kind: Any = type(node)
+            shape: Any = shape_of(kind)
             plain = ATOMS.issuperset(map(type, parts))
             shape.fill(node, parts if plain else [self._value(place, p, hashed) for p in parts])
             if not plain and isinstance(node, dict | set):
@@ -236,7 +237,7 @@ class _Reader:
         key = encoded[0]
         if key == _NODE:
             node = self._nodes[encoded[2] if len(encoded) > 2 else place][encoded[1]]
-            if hashed and type(node).__hash__ is not object.__hash__:
+            if hashed and cast(Any, type(node)).__hash__ is not object.__hash__:
                 self._fill(node, hashed)
             return node
         if key == _OWNER:
@@ -295,7 +296,7 @@ def save(
     attributes: Mapping[str, object], *, comparing: bool = False, owner: object = None
 ) -> dict[str, bytes]:
     """Encode each attribute of `owner`; `PayloadError` names one that cannot be encoded."""
-    writer = _Writer(owner, comparing, shapes.sentinels(type(owner)))
+    writer = _Writer(owner, comparing, shapes.sentinels(owner))
     saved = dict.fromkeys(attributes, b"")
     for name in sorted(attributes):
         with _errors(f"the attribute `{name}` cannot be saved: "):

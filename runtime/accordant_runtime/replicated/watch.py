@@ -67,14 +67,15 @@ def _parts(value: Any) -> Iterable[object]:
         return ()
     if isinstance(value, dt.datetime | dt.time) and type(value) in STANDARD:
         return (value.tzinfo,)
-    shape = shape_of(type(value))
+    kind: Any = type(value)
+    shape = shape_of(kind)
     return (*shape.parts(value), *shape.attributes(value).values())
 
 
 def survey(values: Iterable[object], owner: object = None) -> Survey:
     """Visit all that the attributes of `owner` lead to."""
     found, level, seen = Survey(), list(values), {id(owner)}
-    sentinels: Collection[int] = shapes.sentinels(type(owner))
+    sentinels: Collection[int] = shapes.sentinels(owner)
     visited = []  # so that no id is used twice
     while level:
         found.size += len(level)
