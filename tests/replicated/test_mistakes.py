@@ -174,6 +174,23 @@ def test_clocks_and_randomness_are_found_with_their_lines() -> None:
     assert [name for _, name, _ in unseeded.hazards()] == ["dice"]
 
 
+def test_mutable_class_attributes_are_found() -> None:
+    @dataclass
+    class Job:
+        tags = ["shared"]
+
+    class Jobs:
+        last, DEFAULT, limit, own = Ticket(), Ticket(), (1, 2), Ticket()
+
+        def __init__(self) -> None:
+            self.own = Ticket()
+
+        def add(self) -> object:
+            return Job()
+
+    assert Class(Jobs).unsaved() == ["Jobs.last", "Job.tags"]
+
+
 def test_a_call_that_a_member_cannot_run_is_refused(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Store, "s2", "s3")

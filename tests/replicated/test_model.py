@@ -181,6 +181,8 @@ class Model(RuleBasedStateMachine):
             await self.call(*call)
 
     async def call(self, node: int, method: str, item: int) -> None:
+        reports = self.service(self.id(node))._reports
+        await until(lambda: not reports.lacking(1, method, 1, ()))  # a rollback is news at first
         call = getattr(self.nodes[self.id(node)], method)(item)
         try:
             expected = getattr(self.plain, method)(item)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import inspect
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping
+from enum import Enum
 from functools import cached_property, lru_cache
 from inspect import Parameter
-from types import MemberDescriptorType
 from typing import Any, TypeAlias, TypeVar
 
 from accordant_runtime.payloads import PayloadError
@@ -96,7 +96,7 @@ class Class:
         if isinstance(sample, dict | list | set | deque | bytearray):
             raise ClassError(f"{self.name} is a container; keep the container in an attribute")
         members = source.members(kind)
-        self._slots = [n for n, one in members.items() if isinstance(one, MemberDescriptorType)]
+        self._slots = shapes.slots_of(kind)
         self.version, self.previous = members.get("__replicated_version__", (1, None))
         self.migrates = self.version > 1 and "upgrade" in members
         self.initial = frozenset(self.attributes(sample))
@@ -146,6 +146,17 @@ class Class:
         again = self.changed(self.save(self.make(), comparing=True), comparing=True)
         initial = f"the initial values of {self.name}"
         return found + [(initial, name, "a constant") for name in again if again[name]]
+
+    def unsaved(self) -> list[str]:
+        """Return the mutable values that belong to this class or one that it uses."""
+        return [
+            f"{kind.__name__}.{name}"
+            for kind in source.used_classes(self.kind)
+            for name, member in source.members(kind).items()
+            if not (name.isupper() or name.startswith("__") or issubclass(kind, Enum | tuple))
+            and not (kind is self.kind and name in self.initial)
+            and shapes.is_mutable(member)
+        ]
 
     def save(self, instance: object, *, comparing: bool = False) -> dict[str, bytes]:
         """Encode each attribute; one that was deleted is empty. Raises `PayloadError`."""

@@ -112,6 +112,7 @@ class ObjectService(Service[ObjectMachine]):
         self._checked_changes = -1  # so that a node that starts is compared at once
         self._check_at = self._upgrade_at = self._cost = 0.0
         self._proposing = self._admitting = False
+        self._greeted: set[str] = set()
         self._repaired = self._compact_from = 0
 
     async def start(self, node: Node) -> None:
@@ -128,6 +129,9 @@ class ObjectService(Service[ObjectMachine]):
         for place, name, instead in self.classes[max(self.classes)].hazards():
             advice = f"replicas diverge if this affects their state; use {instead}"
             node.logger.warning("not deterministic", call=name, place=place, advice=advice)
+        for name in self.classes[max(self.classes)].unsaved():
+            advice = "create it in __init__, or name it in capitals if it never changes"
+            node.logger.warning("class attribute not in snapshots", attribute=name, advice=advice)
         try:
             if replay.record.diverged and self._repair_from is None:
                 raise ReplicaError(f"{replay.record.diverged}. {ADVICE}")
@@ -260,6 +264,8 @@ class ObjectService(Service[ObjectMachine]):
 
     def received(self, peer: str, body: bytes) -> None:
         """Take bytes of another node; raises `ValueError`."""
+        if peer not in self._greeted and self.send(peer, _REPORT + _encode(self._report)):
+            self._greeted.add(peer)  # which may have known other code on this node
         if body[:1] != _REPORT:
             super().received(peer, body)
             return

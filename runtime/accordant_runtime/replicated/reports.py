@@ -14,6 +14,8 @@ from accordant_runtime.replicated.members import learners, voters
 
 RECENT: Final = 10.0
 """Seconds. Older checks are being replayed, and older reports say nothing about a node's code."""
+_RUNNING: Final = 2.0
+"""Seconds. A member that is silent for longer does not hold up calls that it could not run."""
 
 
 class Report(msgspec.Struct, array_like=True):
@@ -47,10 +49,10 @@ class Reports:
     def _others(self) -> set[str]:
         return {*voters(self._node), *learners(self._node)} - {self._node.id}
 
-    def _recent(self) -> Iterator[tuple[str, Report]]:
+    def _recent(self, seconds: float) -> Iterator[tuple[str, Report]]:
         for id in sorted(self._others() & self._last.keys()):
             at, report = self._last[id]
-            if self._clock() - at <= RECENT:
+            if self._clock() - at <= seconds:
                 yield id, report
 
     def are_known(self, patience: float) -> bool:
@@ -72,14 +74,14 @@ class Reports:
 
     def all_have(self, version: int) -> bool:
         """Whether all other members are running, with this version of the class."""
-        having = {id for id, report in self._recent() if version in report.versions}
+        having = {id for id, report in self._recent(RECENT) if version in report.versions}
         return having == self._others()
 
     def lacking(self, version: int, method: str, count: int, named: tuple[str, ...]) -> list[str]:
         """Return the running members whose class of that version does not take a call."""
         return [
             id
-            for id, report in self._recent()
+            for id, report in self._recent(_RUNNING)
             if (methods := (report.methods or {}).get(version)) is not None
             and (method not in methods or mismatch(methods[method], count, named))
         ]

@@ -141,17 +141,31 @@ def shape_of(kind: Any) -> Shape:
     has_dict = bool(kind.__dictoffset__)
     if issubclass(kind, tuple) and hasattr(kind, "_fields"):
         return Shape(tuple, lambda *parts: tuple.__new__(kind, parts), has_dict=has_dict)
-    slots = tuple(
-        name
-        for base in kind.__mro__
-        for name, member in vars(base).items()
-        if isinstance(member, MemberDescriptorType) and name not in ("__dict__", "__weakref__")
-    )
+    slots = slots_of(kind)
     if not issubclass(kind, msgspec.Struct) and not _is_plain(kind, len(slots)):
         raise PayloadError(f"a value of type `{kind.__qualname__}` cannot be a payload or state")
     config = getattr(kind, "__dataclass_params__", None) or getattr(kind, "__struct_config__", None)
     frozen = kind.__hash__ not in (None, object.__hash__) if config is None else config.frozen
     return Shape(_nothing, lambda: payloads.blank(kind), _nothing, has_dict, slots, frozen)
+
+
+def slots_of(kind: type) -> tuple[str, ...]:
+    """Return the attributes that an instance has outside its `__dict__`."""
+    return tuple(
+        name
+        for name, member in source.members(kind).items()
+        if isinstance(member, MemberDescriptorType) and name not in ("__dict__", "__weakref__")
+    )
+
+
+def is_mutable(value: object) -> bool:
+    """Whether a value is data that a method could change."""
+    kind: Any = type(value)
+    try:
+        shape = shape_of(kind)
+    except PayloadError:
+        return False
+    return shape.fill is not None and not (shape.frozen or hasattr(kind, "__get__"))
 
 
 def _is_plain(kind: Any, slots: int) -> bool:

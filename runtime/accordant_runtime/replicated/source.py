@@ -154,6 +154,13 @@ def _all_code(kind: type) -> Iterator[CodeType]:
         yield from _codes(function.__code__)
 
 
+def used_classes(kind: type) -> list[type]:
+    """Return a class, and the user's classes that its code names."""
+    own = list(methods(kind))
+    named = (value for value, _ in reachable(own) if isinstance(value, type))
+    return list(dict.fromkeys([kind, *(c for c in named if not _is_library(c.__module__, own))]))
+
+
 def may_use(kind: type, attribute: str) -> bool:
     """Whether a class or its helpers name an attribute, or use attributes by computed names."""
     names = {attribute, "setattr", "__setattr__", "vars", "__dict__"}
