@@ -184,6 +184,23 @@ def test_what_may_be_missing_gets_a_warning() -> None:
     assert "logs/shop.log.3 looks like the oldest" in check([cut, "logs/shop.log.3"]).warnings
 
 
+def test_the_newest_rotation_may_be_the_missing_one() -> None:
+    write("shop.log.2", DONE)
+    write("shop.log", PLACE)
+    write("depot.log", SHIPPED + SHIPPED)
+    result = check()
+    assert "missing between logs/shop.log.2 and logs/shop.log" in result.warnings
+    assert "rotation deleted no file before logs/shop.log.2" in " ".join(str(result).split())
+
+
+def test_a_log_with_a_skipped_event_does_not_pass() -> None:
+    write("shop.log", PLACE)
+    write("depot.log", SHIPPED)
+    assert check().ok
+    write("depot.log", SHIPPED + f'{{"level": "warn", "message": {SHIPPED.strip()}}}\n')
+    assert check().status == "unknown"
+
+
 def test_text_after_compressed_data_is_read() -> None:
     path = write("depot.log.gz", SHIPPED)
     path.write_bytes(path.read_bytes() + SHIPPED.encode())

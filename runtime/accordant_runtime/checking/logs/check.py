@@ -72,7 +72,7 @@ class LogVerdict:
     line in the execution that was found. `absent` lists the fields that no line has. `advice`
     is about the roles whose number of nodes was guessed, if a line is not explained.
     `files` were read, in this order, and `left_out` has the reason for each other file. If one of
-    those has events, a log is `unknown` although every line is explained.
+    those, or a skipped line, has events, a log is `unknown` although every line is explained.
     """
 
     status: Literal["conforms", "deviates", "unknown"]
@@ -141,6 +141,8 @@ def check_log(
             f"{unread[0]} may have events of the spec, but was left out; "
             "give the files that belong to the run by name, oldest first"
         ]
+    elif found is None and (nested := [n for n in reader.nested if vocabulary.named(n)]):
+        bounds = [f"{reader.nested[nested[0]]} names `{nested[0]}`, but was skipped; use --map"]
     sources = {line.source[:2] for line in lines}
     reached = {line.source[:2] for line in system.order[: search.level]}
     return LogVerdict(
@@ -156,7 +158,7 @@ def check_log(
         _warnings(vocabulary, reader) + _file_warnings(reader, writers),
         found,
         bounds,
-        [] if found is None else _guessed_sizes(module, system, options),
+        [] if found is None else _guessed_sizes(module, system, options) + _lost_start(reader),
         list(reader.lengths),
         left_out,
     )
@@ -190,6 +192,14 @@ def _file_warnings(reader: Reader, writers: Mapping[str, set[NodeId]]) -> list[s
                 "if this one is wrong, give the files by name, oldest first"
             )
     return found
+
+
+def _lost_start(reader: Reader) -> list[str]:
+    oldest = {file.log: file for file in reversed(reader.listing.files)}.values()
+    return [
+        f"a log must begin when its nodes start; check that rotation deleted no file before {path}"
+        for path in sorted(file.path for file in oldest if file.date or file.age is not None)[:1]
+    ]
 
 
 def _guessed_sizes(module: Module, system: System, options: LogOptions) -> list[str]:

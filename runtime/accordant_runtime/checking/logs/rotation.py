@@ -122,7 +122,7 @@ def _ordered(group: list[LogFile], found: Listing) -> list[LogFile]:
         found.unordered.append([file.path for file in numbered])
         falling = all(_modified(a) < _modified(b) for a, b in pairwise(numbered))
         return [replace(f, log=_plain(f.path)) for f in (numbered if falling else numbered[::-1])]
-    for older, newer in pairwise(numbered):
+    for older, newer in pairwise([*numbered, *live[:1]]):
         if (older.age or 0) > (newer.age or 0) + 1:
             found.warnings.append(
                 f"a rotated file is missing between {older.path} and {newer.path}"
