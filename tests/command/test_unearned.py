@@ -323,3 +323,41 @@ def test_explore_does_not_pass_what_it_could_not_violate():
     told = run("explore", written(ONE_STEP + FINISHES), "--size=Node=2")
     assert told.code == 3
     assert "accordant verify" in told.out
+
+
+REMINDS = """
+protocol Reminds
+parameter limit: limit >= 1
+role Biller single never crashes:
+    count: int = 0
+    done: bool
+    timer daily
+    on start: arm daily
+    on timeout daily when not done:
+        if count < limit:
+            count += 1
+            if REARMS: arm daily
+        else:
+            done := true
+eventually ends: true leads to Biller.done
+"""
+
+
+@pytest.mark.parametrize("test", ["count < 30", "count < 365", "count % 7 != 0", "count // 7 < 2"])
+def test_a_parameter_takes_the_values_at_which_a_test_changes(test):
+    code, claim = claim_of(REMINDS.replace("REARMS", test))
+    assert (code, claim["status"]) == (1, "refuted")
+
+
+def test_a_counter_reaches_a_large_parameter():
+    assert claim_of(REMINDS.replace("REARMS", "true"), "--size=limit=100")[0] == 0
+
+
+def test_advice_keeps_the_sizes_that_were_given():
+    path = written(REMINDS.replace("REARMS", "count < 5000"))
+    for command in ("verify", "build"):
+        told = run(command, path, "--size", "limit=5000,int=3")
+        assert told.code == 3
+        advice = told.out.split("accordant verify")[-1]
+        assert "limit=5000" in advice
+        assert "int=" in advice

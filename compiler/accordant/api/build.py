@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,7 +14,7 @@ from accordant.api import calls
 from accordant.api.calls import Call, Callback, PathLike
 from accordant.api.overwriting import MODULE, may_write
 from accordant.api.result import EXIT_CODES, Result, Views, Warnings
-from accordant.api.sizes import sized_for
+from accordant.api.sizes import known_names, sized_for
 from accordant.api.upgrade_plan import Plan, plan_of
 from accordant.api.validation import Validated, validated
 from accordant.api.verdicts import Mode, Settings, previous_of, size_of
@@ -152,7 +153,7 @@ def build_all(
             _check_targets({path: targets[path] for path in modules})
             write_modules({path: module.text for path, module in modules.items()})
         results = [
-            call.report(_result(targets[path], path, module, proofs.get(path), check))
+            call.report(_result(targets[path], path, module, proofs.get(path), settings, check))
             for path, module in modules.items()
         ]
         if wrong:
@@ -164,7 +165,12 @@ def build_all(
 
 
 def _result(
-    one: Compiled, path: Path, module: _Module, proof: _Proof | None, check: bool
+    one: Compiled,
+    path: Path,
+    module: _Module,
+    proof: _Proof | None,
+    settings: Settings,
+    check: bool,
 ) -> BuildResult:
     status: _Status
     spec, notes, proved = one.source.path, _notes(one), proof is not None
@@ -191,8 +197,10 @@ def _result(
         status, text = "stale", f"{path}: {_STALE}\n"
         outcomes.append(Outcome(spec, "module", str(path), "failed", text.rstrip()))
     undecided = () if proof is None or proof.report is None else proof.report.open_claims
+    sizes = ",".join(f"{name}={n}" for name, n in settings.size if name in known_names(one.model))
     for name in undecided:
-        message = f"{name} is undecided; run `accordant verify {spec} --only {name}` for the reason"
+        command = shlex.join(["verify", spec, "--only", name, *(("--size", sizes) * bool(sizes))])
+        message = f"{name} is undecided; run `accordant {command}` for the reason"
         text += f"{path}: unknown: {message}\n"
         outcomes.append(Outcome(spec, "module", f"{path}: {name}", "unknown", message))
     data = {"file": spec, "protocol": one.model.name, "status": status, "module": str(path)}

@@ -238,7 +238,7 @@ def _simulate_options(commands: argparse._SubParsersAction[Parser]) -> None:
         description=(
             "Simulate a cluster of generated code with many random seeds. The spec's properties "
             "are evaluated, and every step is checked for conformance to the model. Exit code 0: "
-            "no violation; 1: a violation; 2: invalid input; 3: undecided (only with --play); "
+            "no violation; 1: a violation; 2: invalid input; 3: undecided; "
             "4: no handler ran."
         ),
     )

@@ -206,6 +206,14 @@ def integer_range(
     return tuple(sorted({c + d for c in centres for d in range(-radius, radius + 1)}))
 
 
+def thresholds(model: Model) -> set[int]:
+    """Return the values at which a counter's test may change: `n < 30`, `n % 7`, `n // 7 < 2`."""
+    literals = set(integer_range(model, {}, 0))
+    parts = (part for term in _terms(model) for part in subterms(term) if type(part) is Arithmetic)
+    divisors = {_constant(part.right, {}) or 0 for part in parts if part.operator not in "+-*"}
+    return literals | divisors | {d * (n + 1) for d in divisors for n in (1, *literals)}
+
+
 def _terms(model: Model) -> Iterator[Term]:
     yield from (update.value for update in model.initial)
     yield from (axiom.formula for axiom in model.axioms if axiom.origin == "assumption")

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from itertools import combinations, islice, product
 from typing import NamedTuple, assert_never
 
-from accordant.finite.integers import RADIUS, integer_range, intervals, needs_range
+from accordant.finite.integers import RADIUS, integer_range, intervals, needs_range, thresholds
 from accordant.finite.naming import element_names, prefixes
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import LENGTH, with_ranges
@@ -268,7 +268,7 @@ def varied(
     """Return the scopes of `with_parameters`, and more for the integer parameters not `given`.
 
     These take their two least values in all combinations; such scopes are *basic*, and map to true.
-    One at a time, each also takes its third value, and those at and above the spec's literals.
+    One at a time, each also takes its third value, and those at and above the `thresholds`.
     """
     found = dict.fromkeys(with_parameters(model, sizes, given=given), True)
     names = sorted(_integer_parameters(model) - given.keys()) if found else []
@@ -281,7 +281,7 @@ def varied(
         low = min(dict(scope.parameters)[name] for scope in found)
         allowed = (n for n in range(low, low + _GREATEST) if scopes({name: n}))
         least.append([*islice(allowed, 2)])
-        near = sorted({n + d for n in integer_range(model, {}, 0) for d in (0, 1) if n + d > low})
+        near = sorted({n + d for n in thresholds(model) for d in (0, 1) if n + d > low})
         for value in (*least[-1], *islice(allowed, 1), *near[:_LITERALS]):
             further += scopes({name: value})[-1:]
     for row in product(*least) if names else ():
@@ -301,11 +301,13 @@ def counted_roles(model: Model) -> frozenset[str]:
     return voters_of(model).union(q.name for q in totals if q.kind == "total")
 
 
-def size_option(model: Model, scope: Scope) -> tuple[str, str]:
-    """Return the command-line option that selects an instance."""
+def size_option(model: Model, scope: Scope, given: Mapping[str, int] = {}) -> tuple[str, str]:
+    """Return the command-line option that selects an instance, with the other sizes `given`."""
     sizes = scope.named_sizes(model) | dict(scope.parameters)
     left_out = {*(sort.name for sort in model.singles), *length_names(model), integer_name(model)}
-    return "--size", ",".join(f"{name}={n}" for name, n in sizes.items() if name not in left_out)
+    shown = Scope(tuple(given.items())).named_sizes(model)
+    shown |= {name: n for name, n in sizes.items() if name not in left_out}
+    return "--size", ",".join(f"{name}={n}" for name, n in shown.items())
 
 
 def _assumed(

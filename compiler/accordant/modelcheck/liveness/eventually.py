@@ -207,7 +207,7 @@ class _LeadsTo(Survey):
         return Unknown(
             f"with {scope.describe(self.model)}, an execution needs another {lacks} before it "
             "reaches the goal, so it may be a livelock",
-            size_option(self.model, larger),
+            size_option(self.model, larger, self.sizes),
         )
 
     def _widened(self, scope: Scope, sorts: Iterable[Sort], further: int = 0) -> Scope:

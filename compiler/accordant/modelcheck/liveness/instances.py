@@ -11,13 +11,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import product
+from itertools import pairwise, product
 from typing import TypeAlias
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, OutOfTime
+from accordant.finite.integers import inputs
 from accordant.finite.links import burst
 from accordant.finite.rigid import all_sets, constants
 from accordant.finite.structure import Structure, Value
@@ -36,7 +37,6 @@ from accordant.modelcheck.scope import (
     carriers,
     counted_roles,
     faults,
-    integer_name,
     size_option,
     varied,
     with_range,
@@ -57,6 +57,9 @@ _WIDER = 8
 _LONGER = 4
 """The greatest length of lists in such an attempt."""
 
+_JOINED, _JOINED_INPUTS = 500, 16
+"""The greatest radius in a last attempt, without and with inputs, which take every integer."""
+
 _CAPACITY = 2
 """The capacity of links. A required instance with a full link is checked again with more."""
 
@@ -65,6 +68,7 @@ _LARGER = range(4, 8)
 
 _FULL = "place on a full link"
 _CUT = "a step leaves the range of integers"
+_UNBOUNDED = "; no range is enough if a guard reads a value that grows without bound"
 _CUT_LISTS = f"{_CUT} or exceeds the length of lists"
 
 Verdict: TypeAlias = Possible | Reachable | Unknown
@@ -97,6 +101,7 @@ class Survey:
     tested: set[Scope] = field(default_factory=set)
     open: set[Scope] = field(default_factory=set)
     _large: bool = False
+    _joins: bool = True
     none = "no instance meets the assumptions"
 
     def check(
@@ -134,14 +139,14 @@ class Survey:
             grows = isinstance(declaration, RoleSort | OpaqueSort | OrderedSort)
             if grows and sort not in self.model.singles and sort != self.model.positions:
                 larger = larger.resized(sort.name, larger.size(sort.name) + 1)
-        return Unknown(reason, size_option(self.model, Scope(larger.sizes)) * (larger != largest))
+        option = size_option(self.model, Scope(larger.sizes), self.sizes)
+        return Unknown(reason, option * (larger != largest))
 
     def _more_states(self) -> tuple[str, ...]:
         return *self._given(), "--liveness-states", str(10 * self.states)
 
     def _given(self) -> tuple[str, ...]:
-        option = size_option(self.model, Scope(tuple(self.sizes.items())))
-        return option if option[1] else ()
+        return size_option(self.model, Scope(()), self.sizes) if self.sizes else ()
 
     def cached(self, cache: Cache | None, *question: object) -> Verdict:
         """Return the `verdict`, or an earlier "holds" for the same question, model and limits."""
@@ -171,7 +176,8 @@ class Survey:
                 scope, found = self._with_retries(scope, needed, wider=cut is None)
                 match found:
                     case Skipped(reason=why) if needed and _is_cut(found):  # others may refute it
-                        cut = cut or Unknown(f"{why} with {sizes}", self._more_range(scope))
+                        futile = _UNBOUNDED * (INT.name in self.sizes)
+                        cut = cut or Unknown(f"{why} with {sizes}{futile}", self._more_range(scope))
                     case Explored() as explored if explored.states:
                         self.explored[scope] = explored
                         self.required |= {scope} if needed else set()
@@ -201,15 +207,10 @@ class Survey:
             return Unknown(f"out of memory {stage}; lower --liveness-states")
 
     def _more_range(self, scope: Scope) -> tuple[str, ...]:
-        names = {INT.name: integer_name(self.model)}
         lists = (d.sort.name for d in self.model.sorts_of(ListSort))
         wider = {INT.name: _WIDER} | dict.fromkeys(lists, _LONGER)
-        more = (
-            f"{names.get(name, name)}={2 * max(size, wider[name])}"
-            for name, size in scope.sizes
-            if name in wider
-        )
-        return "--size", ",".join(more)
+        more = {name: 2 * max(size, wider[name]) for name, size in scope.sizes if name in wider}
+        return size_option(self.model, Scope(()), {**self.sizes, **more})
 
     def _with_retries(
         self, scope: Scope, needed: bool, wider: bool
@@ -230,6 +231,9 @@ class Survey:
         for larger in _with_wider_ranges(model, scope) if wider else ():
             if _is_cut(found):
                 retry(larger)
+        if wider and self._joins and _is_cut(found) and (joined := _without_gaps(model, scope)):
+            retry(joined)
+            self._joins = not _is_cut(found)  # such attempts are costly, and later ones larger
         if needed and isinstance(found, Explored) and _FULL in found.lacks:
             retry(_with_longer_links(model, scope))
         return scope, found
@@ -294,6 +298,16 @@ def _with_wider_ranges(model: Model, scope: Scope) -> list[Scope]:
         longer = longer.resized(declaration.sort.name, _LONGER)
     wider = (longer, scope.resized(INT.name, _WIDER), longer.resized(INT.name, _WIDER))
     return [other for other in dict.fromkeys(wider) if other != scope]
+
+
+def _without_gaps(model: Model, scope: Scope) -> Scope | None:
+    """Return the scope with one interval of integers, so that a counter can reach each constant."""
+    if INT.name not in dict(scope.sizes):
+        return None
+    centres = scope.resized(INT.name, 0).integers(model)
+    radius = max(((high - low) // 2 for low, high in pairwise(centres)), default=0)
+    most = _JOINED_INPUTS if any(inputs(action) for action in model.actions) else _JOINED
+    return scope.resized(INT.name, radius) if _WIDER < radius <= most else None
 
 
 def _with_longer_links(model: Model, scope: Scope) -> Scope:
