@@ -193,6 +193,32 @@ def test_the_newest_rotation_may_be_the_missing_one() -> None:
     assert "rotation deleted no file before logs/shop.log.2" in " ".join(str(result).split())
 
 
+def test_a_log_with_a_gap_does_not_pass() -> None:
+    write("shop.log", PLACE)
+    write("depot.log", "idle\n")
+    older = write("depot.log.2", SHIPPED)
+    assert check().status == "unknown"
+    cut = write("depot.log.1.gz", "idle\n")
+    assert check().ok
+    cut.write_bytes(cut.read_bytes()[:-8])
+    assert check().status == "unknown"
+    assert check(["logs/shop.log", older]).ok
+
+
+def test_a_line_that_rotation_split_is_read() -> None:
+    write("shop.log", PLACE)
+    write("depot.log.1", SHIPPED + SHIPPED[:20])
+    write("depot.log", SHIPPED[20:])
+    assert check().status == "deviates"
+
+
+def test_a_left_out_file_that_is_named_after_a_log_is_searched_whole() -> None:
+    write("shop.log", PLACE)
+    write("depot.log", SHIPPED)
+    write("depot.log.old", f"{'idle' * 1000}\n" * 1100 + SHIPPED)
+    assert check().status == "unknown"
+
+
 def test_a_log_with_a_skipped_event_does_not_pass() -> None:
     write("shop.log", PLACE)
     write("depot.log", SHIPPED)

@@ -141,6 +141,10 @@ def check_log(
             f"{unread[0]} may have events of the spec, but was left out; "
             "give the files that belong to the run by name, oldest first"
         ]
+    elif found is None and reader.listing.gaps:
+        bounds = [
+            f"{reader.listing.gaps[0]}; restore it, or check the files before the gap by name"
+        ]
     elif found is None and (nested := [n for n in reader.nested if vocabulary.named(n)]):
         bounds = [f"{reader.nested[nested[0]]} names `{nested[0]}`, but was skipped; use --map"]
     sources = {line.source[:2] for line in lines}
@@ -366,5 +370,5 @@ def _warnings(vocabulary: Vocabulary, reader: Reader) -> list[str]:
         for name, source in reader.nested.items()
         if vocabulary.named(name)
     ]
-    found = [*found[:20], *reader.listing.warnings, *reader.warnings]
+    found = [*found[:20], *reader.listing.gaps, *reader.listing.warnings, *reader.warnings]
     return found + [f"{source}: skipped, since it seems cut off" for source in reader.cut.values()]

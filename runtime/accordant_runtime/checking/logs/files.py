@@ -22,7 +22,7 @@ Mapper: TypeAlias = Callable[..., Any]
 """Takes a line, and the log's path if it has a second parameter. Returns None, or events."""
 
 _SAMPLE = 1 << 22
-"""How many bytes of a left-out file are searched for events."""
+"""How many bytes of a left-out file are searched for events, unless it is named after a log."""
 
 _NO_LOGS = (".py", ".pyc", ".accord", ".md", ".html", ".xml", ".sarif")
 """Sources and reports, which may quote events."""
@@ -67,6 +67,7 @@ class Reader:
         self.lengths: dict[str, int] = {}  # the number of lines in each file
         self.warnings: list[str] = []
         self.listing = Listing()
+        self._truncated: set[str] = set()
         self._log: Path | None = None
         self._mapper = mapper
         self._wants_path = False
@@ -81,7 +82,18 @@ class Reader:
         """Yield the records of the listed files."""
         self.listing = listing
         for self._log, group in groupby(listing.files, lambda file: file.log):
-            lines = [line for file in group for line in self._lines(file.path)]
+            lines: list[Source] = []
+            previous = ""
+            for file in group:
+                if previous in self._truncated:
+                    listing.gaps.append(f"lines are missing at the end of {previous}")
+                previous, more = str(file.path), self._lines(file.path)
+                if lines and more and lines[-1].unfinished and not _json(more[0].text)[0]:
+                    whole = lines[-1].text + more[0].text  # the rotation may have split a line
+                    if _json(whole)[0]:
+                        lines[-1] = lines[-1]._replace(text=whole, unfinished=False)
+                        del more[0]
+                lines += more
             yield from self._unwrapped(lines)
 
     def sample(self, path: Path) -> Iterator[Mapping[str, Any]]:
@@ -91,7 +103,8 @@ class Reader:
         other = Reader(self._mapper)
         other._log = path
         with suppress(LogError):
-            lines = other._lines(path, _SAMPLE)
+            related = any(path.name.startswith(file.log.stem) for file in self.listing.files)
+            lines = other._lines(path, -1 if related else _SAMPLE)
             if (original := self.listing.copies.get(path)) is not None:
                 known = {line.text for line in other._lines(original)}
                 lines = [line for line in lines if line.text not in known and not line.unfinished]
@@ -110,6 +123,7 @@ class Reader:
             raise LogError(f"cannot read {path}: {error}") from None
         name, (mark, encoding) = str(path), encoding_of(data)
         if not complete:
+            self._truncated.add(name)
             self.warnings.append(f"{name}: the compressed data ends early, so lines may be missing")
         texts = re.split("\r*\n|\r", data[len(mark) :].decode(encoding, "backslashreplace"))
         lines = [

@@ -41,13 +41,15 @@ class Listing:
     """The `files` to read, in order, and the reason for each one that is `left_out`.
 
     The names in each of the `unordered` groups do not determine their order. `copies` maps a
-    left-out file to the one of the same name that is read.
+    left-out file to the one of the same name that is read. `gaps` say where lines are missing
+    in the middle of a log.
     """
 
     files: list[LogFile] = field(default_factory=list)
     left_out: dict[Path, str] = field(default_factory=dict)
     copies: dict[Path, Path] = field(default_factory=dict)
     unordered: list[list[Path]] = field(default_factory=list)
+    gaps: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
 
@@ -124,9 +126,7 @@ def _ordered(group: list[LogFile], found: Listing) -> list[LogFile]:
         return [replace(f, log=_plain(f.path)) for f in (numbered if falling else numbered[::-1])]
     for older, newer in pairwise([*numbered, *live[:1]]):
         if (older.age or 0) > (newer.age or 0) + 1:
-            found.warnings.append(
-                f"a rotated file is missing between {older.path} and {newer.path}"
-            )
+            found.gaps.append(f"a rotated file is missing between {older.path} and {newer.path}")
     return group
 
 
