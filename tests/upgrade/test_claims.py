@@ -160,6 +160,30 @@ def test_a_claim_that_starts_afresh_is_unknown(old: str, new: str, lost: str, mo
     assert f"in place of `{lost}`" in result.data["upgrade"][mode]["reason"]
 
 
+@pytest.mark.parametrize("mode", [pytest.param("stop", marks=ci), "rolling"])
+@pytest.mark.parametrize(
+    ("migration", "passes"),
+    [
+        ("y := old(x)", True),
+        ("z := old(x)", False),
+        ("assert old(x) = old(x)", False),
+        ("y := old(x) - 1", False),
+        ("y := 0 * old(x)", False),
+        ("\n        y := old(x)\n        y := 0", False),
+    ],
+)
+def test_only_a_copy_continues_a_step_property(migration: str, passes: bool, mode: str) -> None:
+    result = check(
+        COUNTER, migrating(RENAMED, "durable z: int", f"on upgrade: {migration}"), mode=mode
+    )
+    assert result.exit_code == (0 if passes else 3)
+
+
+def test_a_claim_that_moves_to_another_variable_gets_a_note() -> None:
+    old, new = migrating(COUNTER, "durable y: int"), migrating(RENAMED, "durable x: int")
+    assert "only the old version's `s` reads `x`" in check(old, new, mode="rolling").text
+
+
 def test_a_ghost_that_the_stop_overwrites_is_unknown() -> None:
     new = migrating(BY_GHOST, "on upgrade: done := false") + "on upgrade: all := {}\n"
     result = check(BY_GHOST, new, mode="stop")

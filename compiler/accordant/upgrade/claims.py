@@ -45,26 +45,51 @@ class Continuity:
         for old, new in self._pairs:
             after = dict(self._reads(new))
             fresh = [place[1] for place, continues in after.items() if not continues]
-            lost = [place[1] for place, _ in self._reads(old, True) if not after.get(place)]
+            lost = [place[1] for place in self._lost(old, new)]
             if lost and fresh:
                 change = f"reads `{fresh[0]}` in place of `{lost[0]}`, which is not carried over"
                 if lost[0] in fresh:
                     change = f"reads `{lost[0]}`, which starts again or is overwritten"
                 yield new.name, f"`{new.name}` can't be checked across the upgrade: it {change}"
+            elif old.name == new.name and (name := next(self._recomputed(old, new), None)):
+                change = f"compares `{name}` with its earlier value, which the migration converts"
+                yield new.name, f"`{new.name}` can't be checked across the upgrade: it {change}"
+
+    def _converted(self, new: Claim) -> set[Place]:
+        """Return the renamed or retyped variables from which the migration computes a claim's."""
+        read, pairs = set(_places(new)), self._pairing.pairs
+        sources = {source for source, target in self._programs.flows if target in read}
+        return {place for place in sources if place in pairs and not pairs[place].alike}
+
+    def _lost(self, old: Claim, new: Claim) -> list[Place]:
+        """Return what the old claim reads, and the new one neither as it is nor converted."""
+        after, converted = dict(self._reads(new)), self._converted(new)
+        return [p for p, _ in self._reads(old, True) if not after.get(p) and p not in converted]
+
+    def _recomputed(self, old: Claim, new: Claim) -> Iterator[str]:
+        """Yield the variables of a step property that the migration does not simply copy.
+
+        The property sees old nodes through the migration, so it cannot notice what that loses.
+        """
+        if isinstance(new, checked.Property) and is_step_property(new):
+            parts = checked.walk(new)
+            earlier = (p.variable for p in parts if isinstance(p, checked.Read) and p.old)
+            targets = {(owner_of(variable), variable.name) for variable in earlier}
+            sources = self._converted(new).intersection(_places(old))
+            for source, target in sorted(self._programs.flows - self._programs.copies):
+                if source in sources and target in targets:
+                    yield target[1]
 
     def _reads(self, claim: Claim, old: bool = False) -> Iterator[tuple[Place, bool]]:
         """Yield what a claim reads, and whether it continues from one version to the other.
 
-        Left out are old variables that the migration converts, and after a full stop those of which
-        the claim needs only the present value.
+        After a full stop, variables are left out if the claim needs only their present value.
         """
         pairing, programs = self._pairing, self._programs
         mixes = not pairing.stop or (isinstance(claim, checked.Property) and _has_memory(claim))
         for place in _places(claim):
             pair = pairing.pairs.get(place)  # an object's variables have none
             if pair is None or (variable := pair.old if old else pair.new) is None:
-                continue
-            if old and not pair.alike and place in programs.read["upgrade"]:
                 continue
             if variable.kind == "ghost":
                 yield place, pair.kept and place not in programs.assigned["upgrade"]
@@ -83,6 +108,9 @@ class Continuity:
         for old in claims_of(self._pairing.last):
             if old.name not in continued:
                 yield f"only the old version claims `{old.name}`: the upgrade may violate it"
+        for old, new in self._pairs:
+            for _, name in dict.fromkeys(self._lost(old, new)):
+                yield f"only the old version's `{old.name}` reads `{name}`: it may be violated"
         for new in claims_of(self._pairing.new):
             for place in _places(new):
                 pair = self._pairing.pairs.get(place)

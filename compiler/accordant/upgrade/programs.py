@@ -28,6 +28,8 @@ class Programs:
 
     `embed` translates the version `last` into the old protocol, if that is a composition. Raises
     `SpecError` for errors in a migration, and for state that needs one and has none.
+    `flows` pairs each old variable with the new ones that `on upgrade` computes from it, and
+    `copies` with those that get exactly its value.
     """
 
     def __init__(
@@ -60,6 +62,9 @@ class Programs:
         for (direction, role), body in blocks.items():
             self.assigned[direction].update(texts.assigned(role, body))
             self.read[direction].update(_read(body))
+        upgrades = [(role, body) for (way, role), body in blocks.items() if way == "upgrade"]
+        self.flows = {flow for role, body in upgrades for flow in _flows(role, body)}
+        self.copies = {copy for role, body in upgrades for copy in _copies(role, body)}
         pairing.pair_variables(self.assigned["upgrade"], self.assigned["rollback"])
         errors.raise_errors()
         self._warn_of_losses(rollback)
@@ -271,6 +276,39 @@ def _read(body: Block) -> Iterator[Place]:
             yield owner_of(part), part.name.removeprefix(OTHER)
         elif isinstance(part, checked.InState) and part.state.startswith(OTHER):
             yield str(part.node.type), "state"
+
+
+def _flows(role: str, body: Block) -> set[tuple[Place, Place]]:
+    """Return the old variables on which each assigned one may depend, statement by statement."""
+    sources: dict[Place | int, set[Place]] = {}  # of variables, and of bindings by number
+    written: set[Place] = set()
+    for statement in body:
+        parts = list(checked.walk(statement))
+        bindings = [part.number for part in parts if isinstance(part, checked.Binding)]
+        reads = (part.variable for part in parts if isinstance(part, checked.Read))
+        used: list[Place | int] = [*bindings, *((owner_of(v), v.name) for v in reads)]
+        found = set(_read((statement,))).union(*(sources.get(one, ()) for one in used))
+        written.update(targets := list(texts.assigned(role, (statement,))))
+        whole = (
+            isinstance(statement, checked.Assign)
+            and statement.operator == "set"
+            and not statement.keys
+        )
+        for place in targets:
+            sources[place] = found if whole else found | sources.get(place, set())
+        for number in bindings:
+            sources.setdefault(number, found)
+    return {(source, place) for place in written for source in sources[place]}
+
+
+def _copies(role: str, body: Block) -> Iterator[tuple[Place, Place]]:
+    """Yield the variables of each `new := old(x)` that is the only assignment to `new`."""
+    assigned = list(texts.assigned(role, body))
+    for one in body:
+        if isinstance(one, checked.Assign) and isinstance(one.value, checked.Read):
+            place = owner_of(one.variable), one.variable.name
+            if one.operator == "set" and not one.keys and assigned.count(place) == 1:
+                yield from ((source, place) for source in _read((one,)))
 
 
 def _self(variable: checked.Variable) -> Expression:
