@@ -297,7 +297,7 @@ def _renamed(node: Any, old: checked.Binding, new: checked.Binding) -> Any:
         return new if node.number == old.number else node
     if isinstance(node, tuple):
         return tuple(_renamed(part, old, new) for part in node)
-    if type(node) in _CODE or isinstance(node, checked.Pattern):
+    if isinstance(node, Struct) and type(node) in (*_CODE, *get_args(checked.Pattern)):
         fields = {name: _renamed(getattr(node, name), old, new) for name in node.__struct_fields__}
         return replace(node, **fields)
     return node

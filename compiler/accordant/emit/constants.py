@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any, Final, get_args
 
 from msgspec.structs import replace
 
@@ -258,7 +258,8 @@ def _with_conditions(formula: checked.Expression) -> checked.Expression:
 
 
 def _is_condition(node: checked.Expression) -> bool:
-    return isinstance(node, checked.Condition | checked.Call) and isinstance(node.type, BoolType)
+    kinds = (*get_args(checked.Condition), checked.Call)
+    return type(node) in kinds and isinstance(node.type, BoolType)
 
 
 def _may_raise(node: checked.Expression) -> bool:
