@@ -361,3 +361,53 @@ def test_advice_keeps_the_sizes_that_were_given():
         advice = told.out.split("accordant verify")[-1]
         assert "limit=5000" in advice
         assert "int=" in advice
+
+
+BLOCKS = """
+protocol Blocks
+request Go
+DECLARATIONS
+role N single never crashes:
+    waits: bool
+    VARIABLE
+    timer t
+    on request HANDLER
+    on request Go when not waits:
+        waits := true
+        arm t
+    on timeout t when waits and GUARD: waits := false
+"""
+BEYOND = {
+    "counter": ("counter C\nrequest Add", "c: C", "Add when not waits: c += 1", "c < 3"),
+    "input": (
+        "counter C\nrequest Add(k: C)",
+        "s: bool",
+        "Add(k) when not waits: s := k > 5",
+        "not s",
+    ),
+    "offset": ("parameter p\nrequest Add", "s: bool", "Add: s := true", "p - 6 < 6"),
+    "quorum": (
+        "opaque V\nrequest Add(k: V)\nparameter f: f >= 2\nquorum Q of V: size > f",
+        "s: set V",
+        "Add(k) when not waits: s += k",
+        "not (s includes Q)",
+    ),
+}
+
+
+@pytest.mark.parametrize(
+    "claim", ["possible e: not N.waits", "eventually e: N.waits leads to not N.waits"]
+)
+@pytest.mark.parametrize("name", BEYOND)
+def test_instances_reach_the_thresholds_of_the_spec(name, claim):
+    text = BLOCKS
+    for place, part in zip(
+        ("DECLARATIONS", "VARIABLE", "HANDLER", "GUARD"), BEYOND[name], strict=True
+    ):
+        text = text.replace(place, part)
+    assert claim_of(f"{text}{claim}\n")[0] == 1
+
+
+def test_linearizability_needs_an_answer_to_each_request():
+    told = run("verify", str(SPECS / "reads_need_four.accord"))
+    assert (told.code, "no `R` is answered" in " ".join(told.out.split())) == (3, True)

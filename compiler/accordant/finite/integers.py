@@ -28,6 +28,7 @@ from accordant.finite.ranges import (
 )
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.timed import timed_symbols
+from accordant.model.sorts import OrderedSort
 from accordant.model.system import Action, Forged, Model, Requested, Ticked, TimedOut
 from accordant.model.term import (
     BOOL,
@@ -209,9 +210,26 @@ def integer_range(
 def thresholds(model: Model) -> set[int]:
     """Return the values at which a counter's test may change: `n < 30`, `n % 7`, `n // 7 < 2`."""
     literals = set(integer_range(model, {}, 0))
-    parts = (part for term in _terms(model) for part in subterms(term) if type(part) is Arithmetic)
-    divisors = {_constant(part.right, {}) or 0 for part in parts if part.operator not in "+-*"}
-    return literals | divisors | {d * (n + 1) for d in divisors for n in (1, *literals)}
+    found = set(literals)
+    for part in (p for term in _terms(model) for p in subterms(term) if type(p) is Arithmetic):
+        if (k := abs(_constant(part.right, {}) or 0)) > 1 and part.operator != "*":
+            sums = part.operator in "+-"
+            found.update(k + n if sums else k * (n + 1) for n in (0, 1, *literals))
+    return found
+
+
+def counter_literals(model: Model) -> dict[str, int]:
+    """Return the greatest literal of each counter, which is a chain of successors from zero."""
+    found = {}
+    for counter in model.sorts_of(OrderedSort):
+        parts = (part for term in _terms(model) for part in subterms(term))
+        links = {p.arguments for p in parts if type(p) is Apply and p.symbol == counter.next}
+        reached: set[Term] = {Apply(counter.zero, ())}
+        for length in range(len(links) + 1):
+            found[counter.sort.name] = length
+            if not (reached := {after for before, after in links if before in reached}):
+                break
+    return found
 
 
 def _terms(model: Model) -> Iterator[Term]:

@@ -24,7 +24,7 @@ from accordant.finite.histories import History
 from accordant.finite.structure import Structure
 from accordant.finite.successors import initial_structure, machine
 from accordant.model.sorts import ListSort, OpaqueSort, RoleSort
-from accordant.model.system import GivenStep, Linearizability, Model, Requested, Scenario
+from accordant.model.system import GivenStep, Linearizability, Model, Property, Requested, Scenario
 from accordant.model.term import symbols_of
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.cone_of_influence import relevant
@@ -240,13 +240,13 @@ class _Survey:
     ) -> None:
         self._sizes = sizes
         self._model, self._claim, self._deadline, self._states = model, claim, deadline, states
-        self._answered = False  # in the present instance
+        self._answered: set[str] = set()  # the requests, in the present instance
         self.stage = "the first instance"
 
     def verdict(self) -> Possible | Reachable | Unknown:
         explored, skipped, large = list[Explored](), list[Skipped](), list[tuple[Scope, int]]()
         planned, reason = list(instances(self._model, self._claim, self._sizes)), ""
-        answered = list[Scope]()
+        answered, unanswered = list[Scope](), set(self._claim.requests)
         for number, (scope, count) in enumerate(planned, 1):
             timed = with_slots(self._model, self._claim, count)
             derived = untimed(timed, claims(timed))
@@ -256,7 +256,7 @@ class _Survey:
             self.stage = ", ".join(filter(None, (scope.describe(derived), f"{count} operations")))
             larger = any(count >= n and _includes(scope, other) for other, n in large)
             last = not any(n >= count and _includes(other, scope) for other, n in planned[number:])
-            self._answered = False
+            self._answered = set()
             outcome = self._instance(derived, scope, count, larger, last)
             if isinstance(outcome, Reachable):
                 return confirmed(timed, retimed(timed, outcome))
@@ -265,11 +265,16 @@ class _Survey:
                 skipped.append(Skipped(self.stage, outcome.reason, outcome.states))
                 reason = reason or f"{outcome.reason} with {self.stage}"
             elif outcome.states:
-                answered += [scope] * self._answered
+                decides = bool(self._answered)
+                answered += [scope] * decides
+                unanswered -= self._answered
                 lists = " or longer list" if derived.sorts_of(ListSort) else ""
                 lacks = (f"integer{lists}",) if outcome.limited else ()
-                explored.append(Explored(self.stage, outcome.states, lacks, self._answered))
+                explored.append(Explored(self.stage, outcome.states, lacks, decides))
         more = ("--liveness-states", str(10 * self._states)) if large else ()
+        if answered and unanswered:
+            never = f"no `{min(unanswered)}` is answered in a completely checked instance"
+            return Unknown(f"{never}: {reason}" if reason else never, more)
         if answered:
             if (single := _unvaried(self._model, [s for s, _ in planned], answered)) is None:
                 return Possible(tuple(explored), tuple(skipped))
@@ -309,7 +314,7 @@ class _Survey:
     def _visits(self, model: Model, begun: Sequence[Structure], count: int, width: int) -> _Outcome:
         """Visit the states from each initial one; with a `width`, only some of each level."""
         progress = progress_of(self._model, self._claim, count)
-        model = replace(model, properties=(*model.properties, progress))
+        model = replace(model, properties=(*model.properties, *progress.values()))
         most = left = self._states * (_PARTIAL if width else 1)
         states, cut = 0, False
         for start in begun:
@@ -319,7 +324,7 @@ class _Survey:
             except TooLarge as error:
                 return _Outcome(states, reason=str(error))
             try:
-                stop, found = self._run(visit, progress.name, counts=not width)
+                stop, found = self._run(visit, progress, counts=not width)
                 seen = visit.progress
             finally:
                 visit.close()
@@ -346,15 +351,18 @@ class _Survey:
         visit.deadline = self._deadline
         return visit
 
-    def _run(self, visit: Visit, progress: str, counts: bool) -> tuple[Stop, Trace | None]:
-        """Run a visit to its end. If it `counts`, note whether an operation is answered."""
+    def _run(
+        self, visit: Visit, progress: Mapping[str, Property], counts: bool
+    ) -> tuple[Stop, Trace | None]:
+        """Run a visit to its end. If it `counts`, note which requests are answered."""
         while True:
             stop, broken = visit.run(self._deadline.remaining)
             if (found := dict(broken).get(self._claim.name)) is not None:
                 return stop, found
             if stop is Stop.BROKEN:
-                self._answered |= counts
-                visit.ignore([progress])
+                names = {r: p.name for r, p in progress.items() if p.name in dict(broken)}
+                self._answered.update(names if counts else ())
+                visit.ignore(list(names.values()))
             elif stop is Stop.TIME:
                 self._deadline.check()
             else:

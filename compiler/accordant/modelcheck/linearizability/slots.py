@@ -97,11 +97,13 @@ def with_losses(model: Model, claim: Linearizability) -> Model | None:
     return replace(model, actions=tuple(map(losing, model.actions))) if lost else None
 
 
-def progress_of(model: Model, claim: Linearizability, operations: int) -> Property:
-    """Return a property of the derived model that fails once an operation has been answered."""
+def progress_of(model: Model, claim: Linearizability, operations: int) -> dict[str, Property]:
+    """Return for each request a property of the derived model that fails once it is answered."""
     slots = _Slots(model, claim, operations)
-    answered = disjunction(map(slots.answered, range(operations)))
-    return Property("invariant", f"no answer in {claim.name}", negation(answered))
+    return {
+        name: Property("invariant", f"no answer to {name} in {claim.name}", negation(answered))
+        for name, answered in slots.answers().items()
+    }
 
 
 class _Slots:
@@ -159,6 +161,14 @@ class _Slots:
 
     def _used(self, slot: int) -> Term:
         return disjunction(self._is(slot, request) for request in self._requests.values())
+
+    def answers(self) -> dict[str, Term]:
+        return {
+            name: disjunction(
+                conjunction((self._is(slot, request), self.answered(slot))) for slot in self._slots
+            )
+            for name, request in self._requests.items()
+        }
 
     def answered(self, slot: int) -> Term:
         return disjunction(self._is(slot, output) for output in self._outputs.values())

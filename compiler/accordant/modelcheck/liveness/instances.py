@@ -9,16 +9,16 @@ could have failed there, and the instance's bounds hid nothing that a subclass o
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import pairwise, product
+from itertools import islice, pairwise, product
 from typing import TypeAlias
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.integers import inputs
+from accordant.finite.integers import counter_literals, inputs
 from accordant.finite.links import burst
 from accordant.finite.rigid import all_sets, constants
 from accordant.finite.structure import Structure, Value
@@ -37,6 +37,7 @@ from accordant.modelcheck.scope import (
     carriers,
     counted_roles,
     faults,
+    meets,
     size_option,
     varied,
     with_range,
@@ -341,6 +342,11 @@ def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tup
             if scope not in seen and (basic or needed):
                 seen.add(scope)
                 yield needed and basic, scope
+    for sizes, more in _for_thresholds(model, allowed[0], seen) if allowed else ():
+        for scope, basic in _scopes(model, sizes, {**more, **given}):
+            if basic and scope not in seen:
+                seen.add(scope)
+                yield False, scope
     covered = {fault for scope in seen for fault in faults(model, scope)}
     roles = {d.sort.name for d in model.sorts_of(RoleSort)}
     others = dict.fromkeys(roles - counted_roles(model), 1)
@@ -352,6 +358,22 @@ def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tup
                 seen.add(scope)
                 covered |= faults(model, scope)
                 yield basic, scope
+
+
+def _for_thresholds(
+    model: Model, nodes: int, seen: Collection[Scope]
+) -> list[tuple[Sizes, dict[str, int]]]:
+    """Return sizes with which each counter exceeds its literals, and each quorum can be formed."""
+    sizes = Sizes(role=nodes, opaque=1, ordered=2, link=_CAPACITY)
+    found = [{name: n + 2} for name, n in counter_literals(model).items() if n > 1]
+    for quorum in model.quorums:
+        name = quorum.of.name
+        if name not in sizes.by_name(model) or quorum.of in model.singles:
+            continue
+        if not any(meets(quorum, scope, scope.size(name)) for scope in seen):
+            larger = ((n, s) for n in range(3, 8) for s, _ in _scopes(model, sizes, {name: n}))
+            found += islice(({name: n} for n, scope in larger if meets(quorum, scope, n)), 1)
+    return [(sizes, more) for more in found]
 
 
 def _scopes(model: Model, sizes: Sizes, given: Mapping[str, int]) -> Iterator[tuple[Scope, bool]]:
