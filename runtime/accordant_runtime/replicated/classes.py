@@ -10,7 +10,7 @@ from functools import cached_property, lru_cache
 from inspect import Parameter
 from typing import Any, TypeAlias, TypeVar
 
-from accordant_runtime.payloads import PayloadError
+from accordant_runtime.payloads import PayloadError, blank
 from accordant_runtime.replicated import determinism, shapes, source, state
 from accordant_runtime.replicated.determinism import now as now
 from accordant_runtime.replicated.errors import ClassError
@@ -89,7 +89,7 @@ class Class:
         except ValueError:
             pass  # a built-in class, refused below
         self.make, self.dropped = make, frozenset(dropped)
-        sample = make()
+        sample = self._sample = make()
         kind: Any = type(sample)
         self.kind: type = kind
         self.name = kind.__name__
@@ -183,17 +183,33 @@ class Class:
             f"start with `drop_attributes={names}` to delete it"
         )
 
-    def restore(self, saved: Mapping[str, bytes], changed: Mapping[str, bool] | None = None) -> Any:
+    def _initial(self, live: bool) -> Any:
+        """Return an instance to fill. If `make` always returns the same, a trial gets a copy."""
+        instance = self.make()
+        if instance is self._sample and not live:
+            instance = blank(self.kind)
+            for name, value in state.restore(self._new[False], instance).items():
+                shapes.assign(instance, name, value)
+        return instance
+
+    def restore(
+        self,
+        saved: Mapping[str, bytes],
+        changed: Mapping[str, bool] | None = None,
+        *,
+        live: bool = False,
+    ) -> Any:
         """Return a saved instance. Attributes that were added since have their initial values.
 
         Those that were removed are left out, if they have not `changed`; else `PayloadError`.
+        Unless the instance is to be the `live` one, the program's own objects stay untouched.
         """
         if changed is None:  # in format 1: an unused attribute beside a new one was renamed
             renamed = any(not name.isupper() for name in self.declared - saved.keys())
             changed = {n: True for n in saved if renamed and not source.may_use(self.kind, n)}
         self.check_takes(changed)
         gone = self.dropped.union(changed) - self.declared
-        instance = self.make()
+        instance = self._initial(live)
         present = {name: one for name, one in saved.items() if one}
         try:
             found = state.restore({n: one for n, one in present.items() if n not in gone}, instance)
@@ -201,16 +217,16 @@ class Class:
             if gone.isdisjoint(present):
                 raise
             found = state.restore(present, instance)  # others refer to their values
-        for name in self.initial.intersection(saved):
+        for name in self.initial.intersection(saved, self.attributes(instance)):
             object.__delattr__(instance, name)
         for name, value in found.items():
             if name not in gone:
                 shapes.assign(instance, name, value)
         return instance
 
-    def upgraded(self, old: object, previous: Class) -> Any:
-        """Return the instance that succeeds one of the previous version."""
-        instance = self.make()
+    def upgraded(self, old: object, previous: Class, *, live: bool = False) -> Any:
+        """Return the instance that succeeds one of the previous version; a trial unless `live`."""
+        instance = self._initial(live)
         if self.migrates:
             instance.upgrade(old)
             return instance

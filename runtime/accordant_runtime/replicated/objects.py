@@ -205,7 +205,7 @@ class ObjectMachine:
         previous = self.class_
         self._become(version)
         try:
-            self.instance = self.class_.upgraded(self.instance, previous)
+            self.instance = self.class_.upgraded(self.instance, previous, live=True)
         except BaseException as error:
             if is_interrupt(error):
                 raise
@@ -242,14 +242,14 @@ class ObjectMachine:
         changed = self.class_.changed(attributes)
         return _encode(_Saved(self.version, self.changes, attributes, leases, changed))
 
-    def restore(self, data: bytes) -> None:
+    def restore(self, data: bytes, *, live: bool = True) -> None:
         """Take the state that `save` returned; raises `ReplicaError`."""
         try:
             saved = msgspec.msgpack.decode(data, type=_Saved)
             self.changes, self.leases = saved.changes, LEASES.restore(saved.leases)
             if saved.version:
                 self._become(saved.version)
-                self.instance = self.class_.restore(saved.attributes, saved.changed)
+                self.instance = self.class_.restore(saved.attributes, saved.changed, live=live)
         except (ValueError, msgspec.DecodeError) as error:
             raise ReplicaError(f"the stored state cannot be restored: {error}") from None
 
@@ -315,7 +315,7 @@ class _Capture:
         try:  # the log goes only for a snapshot that can be read
             if self._problem is not None:
                 raise self._problem
-            await asyncio.to_thread(ObjectMachine(self._classes).restore, data)
+            await asyncio.to_thread(ObjectMachine(self._classes).restore, data, live=False)
         except (PayloadError, ReplicaError) as error:
             raise OSError(str(error)) from None  # which is logged, like a full disk
         if len(data) <= most:
