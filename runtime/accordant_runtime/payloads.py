@@ -21,6 +21,7 @@ import enum
 import math
 import sys
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from decimal import Decimal
 from functools import cache
 from itertools import repeat
@@ -224,7 +225,7 @@ def _find(name: str, fits: Callable[[Any, Mapping[str, Any]], bool]) -> Any:
     return found[0] if found[0] in _described else register(found[0])
 
 
-def _instance(name: str, values: dict[str, Any]) -> object:
+def _instance(name: str, values: dict[str, Any], construct: bool = False) -> object:
     def fits(class_: type, fields: Mapping[str, Any]) -> bool:
         return (
             not issubclass(class_, enum.Enum)
@@ -238,10 +239,15 @@ def _instance(name: str, values: dict[str, Any]) -> object:
     for field, given in _described[class_][1].items():
         if field not in values:
             values[field] = given.copy() if type(given) in (list, dict, set) else given
+    if construct and issubclass(class_, tuple | msgspec.Struct):
+        return class_(**values)
     # The class's own constructor has run where the value was made.
     if issubclass(class_, tuple):
         return tuple.__new__(class_, [values[field] for field in class_._fields])
     instance = blank(class_)
+    if issubclass(class_, msgspec.Struct) and class_.__dictoffset__:
+        with suppress(Exception):  # `__post_init__` need not accept the fields that it has changed
+            instance = class_(**values)  # for the attributes that it derives, which are not encoded
     assign = _set_field if issubclass(class_, msgspec.Struct) else object.__setattr__
     for field, value in values.items():
         assign(instance, field, value)
@@ -335,17 +341,27 @@ def _plain(value: Any, room: int, keep: bool) -> Any:
     return Ext(code, _write((name, {f: _plain(getattr(value, f), room, keep) for f in fields})))
 
 
-def decode(data: bytes) -> Any:
-    """Return the value that `encode` gave these bytes for; `PayloadError` if there is none."""
+def decode(data: bytes, *, construct: bool = False) -> Any:
+    """Return the value that `encode` gave these bytes for; `PayloadError` if there is none.
+
+    With `construct`, structs and named tuples are what their constructors make of the fields.
+    """
     _searched.clear()
     try:
-        return _read(data)
+        return _construct(data) if construct else _read(data)
     except Exception as error:  # a class's own `__hash__` may raise anything
         raise PayloadError(f"not a payload: {type(error).__name__}: {error!s:.200}") from None
 
 
 _read: Final[Callable[[Any], Any]] = msgspec.msgpack.Decoder(
     ext_hook=lambda code, data: _MAKERS[code](_read(data))
+).decode
+_CONSTRUCTORS: Final[Mapping[int, Callable[[Any], Any]]] = {
+    **_MAKERS,
+    _INSTANCE: lambda parts: _instance(parts[0], parts[1], construct=True),
+}
+_construct: Final[Callable[[Any], Any]] = msgspec.msgpack.Decoder(
+    ext_hook=lambda code, data: _CONSTRUCTORS[code](_construct(data))
 ).decode
 
 

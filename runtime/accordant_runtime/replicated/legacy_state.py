@@ -78,4 +78,4 @@ def restore(saved: Mapping[str, bytes]) -> dict[str, Any]:
                 assign(value, field, built(getattr(value, field)))
         return value
 
-    return {name: built(decode(data)) for name, data in sorted(saved.items())}
+    return {name: built(decode(data, construct=True)) for name, data in sorted(saved.items())}

@@ -28,6 +28,7 @@ DEEPEST: Final = 100
 """How deeply tuples and other immutable values may be nested directly."""
 
 _MARK: Final = b"\xc1"  # which begins no payload
+_PAYLOAD: Final = _MARK * 2
 _NODE, _OWNER, _CLASS, _INTEGER, _TEXT = range(-1, -6, -1)
 _BY_NAME: Final[Mapping[str, Any]] = {kind.__name__: kind for kind in ATOMS.union(STANDARD)}
 _NAMES: Final = {kind: name for name, kind in _BY_NAME.items()}
@@ -328,7 +329,7 @@ def dumps(value: Any) -> bytes:
         return _Writer(None, False, ()).write("", value)
     except PayloadError as error:
         try:
-            return payloads.encode(value, keep_order=True)
+            return _PAYLOAD + payloads.encode(value, keep_order=True)
         except PayloadError:
             raise error from None
 
@@ -343,8 +344,13 @@ def _are_plain_arguments(value: Any) -> bool:
 
 
 def loads(data: bytes) -> Any:
-    """Return what `dumps` encoded; raises `PayloadError`."""
+    """Return what `dumps` encoded; raises `PayloadError`.
+
+    A bare payload must mean what it does to a node that knows only format 1, which constructs.
+    """
     if data[:1] != _MARK:
-        return payloads.decode(data)
+        return payloads.decode(data, construct=True)
+    if data[:2] == _PAYLOAD:
+        return payloads.decode(data[2:])
     with _errors():
         return _Reader({"": data}, None, strict=False).read()[""]
