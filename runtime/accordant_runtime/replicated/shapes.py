@@ -53,6 +53,7 @@ class Shape:
     def attributes(self, value: Any) -> dict[str, Any]:
         """Return what a value has in its `__dict__` and slots."""
         found = dict(vars(value)) if self.has_dict else {}
+        found.pop("__orig_class__", None)  # which `Box[int](1)` sets
         for name in self.slots:
             with suppress(AttributeError):
                 found[name] = getattr(type(value), name).__get__(value)

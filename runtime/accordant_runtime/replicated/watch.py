@@ -57,7 +57,8 @@ def _is_transparent(kind: type) -> bool:
         return False
     if kind in STANDARD:
         return kind in (list, dict, set, tuple, frozenset, deque)
-    return shape.fill is not None and not issubclass(kind, msgspec.Struct)
+    generic = hasattr(kind, "__class_getitem__")  # see `Shape.attributes`
+    return shape.fill is not None and not (generic or issubclass(kind, msgspec.Struct))
 
 
 def _parts(value: Any) -> Iterable[object]:
