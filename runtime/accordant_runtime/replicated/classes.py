@@ -206,7 +206,9 @@ class Class:
         """
         if changed is None:  # in format 1: an unused attribute beside a new one was renamed
             renamed = any(not name.isupper() for name in self.declared - saved.keys())
-            changed = {n: True for n in saved if renamed and not source.may_use(self.kind, n)}
+            hidden = source.hidden(self.kind)
+            unused = (n for n in saved if n in hidden or not source.may_use(self.kind, n))
+            changed = dict.fromkeys(unused if renamed else (), True)
         self.check_takes(changed)
         gone = self.dropped.union(changed) - self.declared
         instance = self._initial(live)

@@ -204,7 +204,9 @@ def declared(kind: Any) -> dict[str, Any]:
         annotated = (name for base in kind.__mro__ for name in getattr(base, "__annotations__", ()))
         fields = dict.fromkeys(created, REQUIRED)
         constants |= dict.fromkeys(annotated)
-    return dict.fromkeys([*constants, *source.assigned(kind)], OPTIONAL) | fields
+    found = dict.fromkeys([*constants, *source.assigned(kind)], OPTIONAL) | fields
+    hidden = source.hidden(kind)
+    return {name: default for name, default in found.items() if name not in hidden}
 
 
 OPTIONAL: Final = object()

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from hashlib import sha256
-from types import CodeType, FunctionType, ModuleType
+from types import CodeType, FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
 
@@ -58,6 +58,17 @@ def assigned(kind: type, only: str | None = None) -> set[str]:
                 if step.opname != "EXTENDED_ARG":  # one instruction may load two variables
                     pair = "FAST" in step.opname and isinstance(step.argval, tuple)
                     loaded = step.argval[-1] if pair else step.argval
+    return found
+
+
+def hidden(kind: type) -> set[str]:
+    """Return the properties and like descriptors that ignore an instance's value of their name."""
+    found = set()
+    for name, member in members(kind).items():
+        if inspect.isdatadescriptor(member) and not isinstance(member, MemberDescriptorType):
+            own = (*functions(member), *methods(type(member)))
+            if all({"__dict__", "vars"}.isdisjoint(one.__code__.co_names) for one in own):
+                found.add(name)
     return found
 
 
