@@ -229,13 +229,26 @@ class Class:
     def upgraded(self, old: object, previous: Class, *, live: bool = False) -> Any:
         """Return the instance that succeeds one of the previous version; a trial unless `live`."""
         instance = self._initial(live)
+        attributes = previous.attributes(old)
+        cyclic = _leads_to(attributes, old)
         if self.migrates:
             instance.upgrade(old)
+            if cyclic and not live and _leads_to(self.attributes(instance), old):
+                raise PayloadError(
+                    f"values still refer to the old {previous.name}; make them refer to `self` "
+                    f"in {self.name}.upgrade"
+                )
             return instance
-        for name, value in previous.attributes(old).items():
+        if cyclic:
+            attributes = state.restore(state.save(attributes, owner=old), instance)
+        for name, value in attributes.items():
             if name in self._slots or hasattr(instance, "__dict__"):
                 shapes.assign(instance, name, value)
         return instance
+
+
+def _leads_to(attributes: Mapping[str, object], owner: object) -> bool:
+    return any(value is owner for value in shapes.walk(attributes.values(), type(owner)))
 
 
 def versions(make: Callable[[], object], dropped: Collection[str] = ()) -> dict[int, Class]:

@@ -12,7 +12,7 @@ import datetime as dt
 import enum
 import sys
 from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from fractions import Fraction
@@ -167,6 +167,22 @@ def is_mutable(value: object) -> bool:
     except PayloadError:
         return False
     return shape.fill is not None and not (shape.frozen or hasattr(kind, "__get__"))
+
+
+def walk(values: Iterable[object], end: type) -> Iterator[object]:
+    """Yield once each value but atoms that these lead to, without entering instances of `end`."""
+    waiting, seen = list(values), dict[int, object]()
+    while waiting:
+        value = waiting.pop()
+        kind: Any = type(value)
+        if kind in ATOMS or id(value) in seen:
+            continue
+        seen[id(value)] = value
+        yield value
+        if kind is not end:
+            with suppress(PayloadError):
+                shape = shape_of(kind)
+                waiting += (*shape.parts(value), *shape.attributes(value).values())
 
 
 def _is_plain(kind: Any, slots: int) -> bool:
