@@ -258,4 +258,14 @@ def versions(make: Callable[[], object], dropped: Collection[str] = ()) -> dict[
         chain.append(Class(previous, dropped))
         if chain[-1].version >= chain[-2].version:
             raise ClassError(f"{chain[-2].name} needs a higher version than {chain[-1].name}")
+    for position, one in enumerate(chain):
+        if one.migrates and any(_inherits_upgrade(one, other) for other in chain[position + 1 :]):
+            one.migrates = False
     return {one.version: one for one in chain}
+
+
+def _inherits_upgrade(later: Class, earlier: Class) -> bool:
+    """Whether the `upgrade` of a version is the one that has led to an earlier version."""
+    origin = next(base for base in later.kind.__mro__ if "upgrade" in vars(base))
+    derived = later.kind is not earlier.kind and issubclass(later.kind, earlier.kind)
+    return earlier.migrates and derived and issubclass(earlier.kind, origin)
