@@ -192,6 +192,21 @@ class Class:
                 shapes.assign(instance, name, value)
         return instance
 
+    def _check_added(self, instance: object, replaced: Collection[str]) -> None:
+        """Raise `PayloadError` if an attribute that stays shares a value with a `replaced` one."""
+        attributes = self.attributes(instance)
+        added = sorted(attributes.keys() - set(replaced))
+        for other in sorted(attributes.keys() & set(replaced)) if added else ():
+            values = shapes.walk([attributes[other]], self.kind)
+            lost = {id(one) for one in values if one is not instance and shapes.is_mutable(one)}
+            for name in added:
+                if not lost.isdisjoint(map(id, shapes.walk([attributes[name]], self.kind))):
+                    raise PayloadError(
+                        f"the new `{self.name}.{name}` shares a value with `{other}`, and would "
+                        "miss the data stored there. Use the previous code, and set the attribute "
+                        "in the `upgrade` method of a new version"
+                    )
+
     def restore(
         self,
         saved: Mapping[str, bytes],
@@ -212,6 +227,7 @@ class Class:
         self.check_takes(changed)
         gone = self.dropped.union(changed) - self.declared
         instance = self._initial(live)
+        self._check_added(instance, saved)
         present = {name: one for name, one in saved.items() if one}
         try:
             found = state.restore({n: one for n, one in present.items() if n not in gone}, instance)
@@ -239,6 +255,8 @@ class Class:
                     f"in {self.name}.upgrade"
                 )
             return instance
+        if not live:
+            self._check_added(instance, attributes)
         if cyclic:
             attributes = state.restore(state.save(attributes, owner=old), instance)
         for name, value in attributes.items():
