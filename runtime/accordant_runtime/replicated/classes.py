@@ -230,11 +230,12 @@ class Class:
         self._check_added(instance, saved)
         present = {name: one for name, one in saved.items() if one}
         try:
-            found = state.restore({n: one for n, one in present.items() if n not in gone}, instance)
+            kept = {name: one for name, one in present.items() if name not in gone}
+            found = state.restore(kept, instance, live=live)
         except PayloadError:
             if gone.isdisjoint(present):
                 raise
-            found = state.restore(present, instance)  # others refer to their values
+            found = state.restore(present, instance, live=live)  # others refer to their values
         for name in self.initial.intersection(saved, self.attributes(instance)):
             object.__delattr__(instance, name)
         for name, value in found.items():
@@ -258,7 +259,7 @@ class Class:
         if not live:
             self._check_added(instance, attributes)
         if cyclic:
-            attributes = state.restore(state.save(attributes, owner=old), instance)
+            attributes = state.restore(state.save(attributes, owner=old), instance, live=live)
         for name, value in attributes.items():
             if name in self._slots or hasattr(instance, "__dict__"):
                 shapes.assign(instance, name, value)

@@ -17,6 +17,7 @@ from contextlib import suppress
 from decimal import Decimal
 from fractions import Fraction
 from functools import cache, cached_property
+from itertools import islice
 from operator import attrgetter
 from pathlib import PosixPath, PurePosixPath
 from random import Random
@@ -255,6 +256,21 @@ def _sentinels(kind: type) -> dict[int, object]:
     }
 
 
+@cache
+def constants_of(kind: type) -> dict[int, object]:
+    """Return, by id, the mutable values outside its instances that a class names, and their parts."""
+    named = [value for value, _ in source.reachable(list(source.methods(kind)))]
+    for used in source.used_classes(kind):
+        named += (one for name, one in source.members(used).items() if not name.startswith("__"))
+    found: dict[int, object] = {}
+    for root in {id(value): value for value in named}.values():
+        values = list(islice(walk([root], kind), _LARGEST_CONSTANT))
+        if len(values) < _LARGEST_CONSTANT:
+            found |= {id(one): one for one in values if type(one) is not kind and is_mutable(one)}
+    return found
+
+
+_LARGEST_CONSTANT: Final = 1000
 _BY_NAME: Final = (type, enum.Enum, type(None), ZoneInfo)
 
 _known: Final[dict[tuple[str, str], type]] = {}

@@ -7,13 +7,18 @@ Each attribute of the object is `_MARK` and a MessagePack array of its classes, 
 nodes. A node is a mutable value, and others refer to it by number, so graphs may be cyclic and
 deep. An atom is itself, and any other value is an array that begins with its kind: the name of a
 standard type, the number of a class, or one of the constants below.
+
+If nodes are constants of the program, such as a module's list, the array also has their keys by
+number. A replica that has an equal constant restores them as that, since later calls store it too.
 """
 
 from __future__ import annotations
 
 import enum
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import cached_property
+from hashlib import sha256
 from typing import Any, Final, cast
 
 import msgspec
@@ -60,7 +65,10 @@ class _Writer:
             classes = [(*shapes.describe(kind), [*shapes.declared(kind)]) for kind in self._classes]
             if len({class_[:2] for class_ in classes}) < len(classes):
                 raise PayloadError("two classes have one name; see `payloads.register`")
-            return _MARK + _write(([] if self._comparing else classes, top, nodes))
+            if self._comparing:
+                return _MARK + _write(([], top, nodes))
+            keys = self._constants()
+            return _MARK + _write((classes, top, nodes, keys) if keys else (classes, top, nodes))
         except (OverflowError, UnicodeError):
             if self._careful:
                 raise
@@ -68,6 +76,18 @@ class _Writer:
             del self._numbers[id(node)]
         self._careful = True
         return self.write(name, value)
+
+    def _constants(self) -> dict[int, bytes]:
+        """Return the keys of the nodes that are constants, by number."""
+        kind: Any = type(self._owner)
+        if self._owner is None or shapes.constants_of(kind).keys().isdisjoint(map(id, self._nodes)):
+            return {}
+        keys = self._keys
+        return {number: keys[id(one)] for number, one in enumerate(self._nodes) if id(one) in keys}
+
+    @cached_property
+    def _keys(self) -> dict[int, bytes]:
+        return {id(value): key for key, value in _constants(self._owner).items()}
 
     def _kind(self, kind: type) -> object:
         if kind in _NAMES:
@@ -134,6 +154,19 @@ class _Writer:
         return [part if type(part) in ATOMS else self._value(part, room, blind) for part in parts]
 
 
+def _constants(owner: object) -> dict[bytes, object]:
+    """Return the constants of an object's class by a key that stands for their present content."""
+    kind: Any = type(owner)
+    found: dict[bytes, object] = {}
+    for value in shapes.constants_of(kind).values():
+        with suppress(PayloadError), _errors():
+            key = _Writer(owner, True, ()).write("", value)
+            while (key := sha256(key).digest()[:16]) in found:
+                pass  # equal constants differ by their order
+            found[key] = value
+    return found
+
+
 def _atom(value: object) -> object:
     if type(value) is int and value not in PACKED:
         return [_INTEGER, to_bytes(value)]
@@ -156,19 +189,28 @@ def _compared(kind: type, attributes: Mapping[str, object]) -> Iterator[tuple[st
 class _Reader:
     """Decodes attributes. Unless `strict`, an instance that no class fits becomes a `Record`."""
 
-    def __init__(self, saved: Mapping[str, bytes], owner: object, strict: bool) -> None:
+    def __init__(
+        self, saved: Mapping[str, bytes], owner: object, strict: bool, live: bool = False
+    ) -> None:
         self._owner, self._strict = owner, strict
         self._classes: dict[str, list[tuple[Any, str, Sequence[str]]]] = {}
         self._tops: dict[str, Any] = {}
         self._nodes: dict[str, list[Any]] = {}
         self._unfilled: dict[int, tuple[str, Any, list[Any]]] = {}
         self._keyed: list[tuple[Any, int]] = []
+        constants: dict[bytes, object] | None = None
         for name in sorted(saved):
-            classes, self._tops[name], contents = _read(memoryview(saved[name])[1:])
+            classes, self._tops[name], contents, *keys = _read(memoryview(saved[name])[1:])
             self._classes[name] = [(self._class(*one[:2]), one[1], one[2]) for one in classes]
             self._nodes[name] = nodes = [self._new(name, content[0]) for content in contents]
             for node, content in zip(nodes, contents, strict=True):
                 self._unfilled[id(node)] = name, node, content
+            if keys and live:
+                constants = _constants(owner) if constants is None else constants
+                for number, key in keys[0].items():
+                    if key in constants:
+                        del self._unfilled[id(nodes[number])]
+                        nodes[number] = constants[key]
 
     def read(self) -> dict[str, Any]:
         # Keys must be complete when they are hashed: so dicts and sets last, and inner ones first.
@@ -305,12 +347,17 @@ def save(
     return saved
 
 
-def restore(saved: Mapping[str, bytes], owner: object = None) -> dict[str, Any]:
-    """Return the attributes that `save` encoded, for a new `owner`; raises `PayloadError`."""
+def restore(
+    saved: Mapping[str, bytes], owner: object = None, *, live: bool = False
+) -> dict[str, Any]:
+    """Return the attributes that `save` encoded, for a new `owner`; raises `PayloadError`.
+
+    A `live` owner gets the program's own constants, and any other gets copies.
+    """
     with _errors():
         if any(data[:1] != _MARK for data in saved.values()):
             return legacy_state.restore(saved)
-        values = _Reader(saved, owner, strict=True).read()
+        values = _Reader(saved, owner, strict=True, live=live).read()
     return {name: values[name] for name in saved}
 
 
