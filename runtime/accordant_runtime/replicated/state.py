@@ -52,6 +52,7 @@ class _Writer:
     def __init__(self, owner: object, comparing: bool, sentinels: Collection[int]) -> None:
         self._owner, self._comparing, self._sentinels = owner, comparing, sentinels
         self._numbers: dict[int, tuple[str, int]] = {}
+        self._digests: dict[tuple[int, int], bytes] = {}  # by id and `blind`
         self._careful = False  # about atoms that MessagePack lacks
 
     def write(self, name: str, value: object) -> bytes:
@@ -117,7 +118,7 @@ class _Writer:
                 f"a copy of this constant `{kind.__name__}` would not be equal to it; use an enum"
             )
         if blind is not None:
-            return self._content(value, DEEPEST, blind - 1) if blind else None
+            return [_NODE, self._digest(value, blind)] if blind else None
         if self._comparing and shape.frozen and room > DEEPEST - 8:
             return self._content(value, room - 1)
         if id(value) not in self._numbers:
@@ -125,6 +126,13 @@ class _Writer:
             self._nodes.append(value)
         name, number = self._numbers[id(value)]
         return [_NODE, number] if name == self._name else [_NODE, number, name]
+
+    def _digest(self, value: Any, blind: int) -> bytes:
+        """Stand in for a mutable value in a set. Many elements may lead to the same one."""
+        if (id(value), blind) not in self._digests:
+            content = _write(self._content(value, DEEPEST, blind - 1))
+            self._digests[id(value), blind] = sha256(content).digest()[:16]
+        return self._digests[id(value), blind]
 
     def _content(self, value: Any, room: int, blind: int | None = None) -> list[Any]:
         """Return the kind of a value, its attributes, and its parts."""
