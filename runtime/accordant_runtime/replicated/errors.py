@@ -9,7 +9,7 @@ from typing import Any, Final
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.payloads import PayloadError, decode, encode
-from accordant_runtime.replicated import state
+from accordant_runtime.replicated import shapes, state
 from accordant_runtime.storage.directory import StorageError
 
 _RESULT: Final = b"r"
@@ -68,10 +68,19 @@ def raised(error: BaseException) -> bytes:
         place, frame = f"{frame.tb_frame.f_code.co_filename}:{frame.tb_lineno}", frame.tb_next
     kind = type(error)
     arguments = [one if _is_payload(one) else _shown(one) for one in error.args]
-    fields = {name: one for name, one in vars(error).items() if _is_payload(one)}
+    slots = {name: getattr(error, name) for name in _slots(kind) if hasattr(error, name)}
+    fields = {name: one for name, one in (vars(error) | slots).items() if _is_payload(one)}
     name = [kind.__module__, kind.__qualname__]
     place = place.encode(errors="replace").decode()
     return _RAISED + encode([name, arguments, fields, place], keep_order=True)
+
+
+def _slots(kind: type) -> list[str]:
+    """Return the slots of an exception, without those of built-in classes."""
+    own = [base for base in kind.__mro__ if "__slots__" in vars(base)]
+    return (
+        [name for name in shapes.slots_of(kind) if any(name in vars(b) for b in own)] if own else []
+    )
 
 
 def _is_payload(value: object) -> bool:
@@ -94,6 +103,8 @@ def outcome(reply: bytes) -> Any:
         return state.loads(reply[1:])
     (module, name), arguments, fields, place = decode(reply[1:])
     error = _rebuilt(module, name, arguments)
+    for slot in fields.keys() & _slots(type(error)):
+        shapes.assign(error, slot, fields.pop(slot))
     vars(error).update(fields)
     if place:
         error.add_note(f"raised in the replicated object, at {place}")

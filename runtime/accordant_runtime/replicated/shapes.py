@@ -98,6 +98,12 @@ def _clock(kind: Any, *fields: str) -> Shape:
     return Shape(parts, lambda *given: kind(*given[:-1], fold=given[-1]))
 
 
+def _member(member: Any) -> list[object]:
+    """By name, since `auto()` renumbers when a member is added; by value if `_missing_` made it."""
+    name: Any = getattr(member, "_name_", None)
+    return [name] if type(member).__members__.get(name) is member else [None, member._value_]
+
+
 def _nothing(*_: object) -> tuple[()]:
     return ()
 
@@ -138,8 +144,8 @@ def shape_of(kind: Any) -> Shape:
         return STANDARD[kind]
     if issubclass(kind, enum.Flag):
         return Shape(lambda member: [member.value], kind)
-    if issubclass(kind, enum.Enum):  # by name, since `auto()` renumbers when a member is added
-        return Shape(lambda member: [member._name_], kind.__members__.__getitem__)
+    if issubclass(kind, enum.Enum):
+        return Shape(_member, lambda name, *value: kind(*value) if value else kind[name])
     has_dict = bool(kind.__dictoffset__)
     if issubclass(kind, tuple) and hasattr(kind, "_fields"):
         return Shape(tuple, lambda *parts: tuple.__new__(kind, parts), has_dict=has_dict)

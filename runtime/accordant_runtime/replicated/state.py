@@ -312,7 +312,7 @@ class _Reader:
         kind, title, _ = self._classes[place][key]
         attributes = self._attributes(place, key, encoded[1], hashed)
         if kind is None:
-            return Record(title, attributes or {"value": parts[0]})
+            return Record(title, attributes or {"value": parts[-1]})
         return _immutable(kind, shape_of(kind), parts, attributes)
 
 
