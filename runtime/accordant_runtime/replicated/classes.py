@@ -195,7 +195,7 @@ class Class:
     def _check_added(self, instance: object, replaced: Collection[str]) -> None:
         """Raise `PayloadError` if an attribute that stays shares a value with a `replaced` one."""
         attributes = self.attributes(instance)
-        added = sorted(attributes.keys() - set(replaced))
+        added = sorted(self.initial.intersection(attributes).difference(replaced))
         for other in sorted(attributes.keys() & set(replaced)) if added else ():
             values = shapes.walk([attributes[other]], self.kind)
             lost = {id(one) for one in values if one is not instance and shapes.is_mutable(one)}

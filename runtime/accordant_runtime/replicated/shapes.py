@@ -264,7 +264,7 @@ def _sentinels(kind: type) -> dict[int, object]:
 
 @cache
 def constants_of(kind: type) -> dict[int, object]:
-    """Return, by id, the mutable values outside its instances that a class names, and their parts."""
+    """Return, by id, the mutable values that a class names, and their parts."""
     named = [value for value, _ in source.reachable(list(source.methods(kind)))]
     for used in source.used_classes(kind):
         named += (one for name, one in source.members(used).items() if not name.startswith("__"))
