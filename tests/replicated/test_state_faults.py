@@ -34,12 +34,13 @@ class Store:
 def test_the_trial_of_a_snapshot_leaves_a_single_instance_alone() -> None:
     store = Store()
     classes = versions(lambda: store)
-    machine, files = ObjectMachine(classes), Any
+    machine = ObjectMachine(classes)
+    files: Any = None  # a small state needs none
     machine.version = 1
     capture, saved = ObjectSnapshots(classes).capture(machine), machine.save()
     assert capture is not None
     store.items.append(1)
-    asyncio.run(capture.write(files, None, 10**6))  # type: ignore[arg-type]  # none is written
+    asyncio.run(capture.write(files, None, 10**6))
     assert store.items == [1]
     machine.restore(saved)
     assert (machine.instance, store.items) == (store, [])
