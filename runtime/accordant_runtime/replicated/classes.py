@@ -10,7 +10,7 @@ from functools import cached_property, lru_cache
 from inspect import Parameter
 from typing import Any, TypeAlias, TypeVar
 
-from accordant_runtime.payloads import PayloadError
+from accordant_runtime.payloads import PayloadError, blank
 from accordant_runtime.replicated import determinism, shapes, source, state
 from accordant_runtime.replicated.determinism import now as now
 from accordant_runtime.replicated.errors import ClassError
@@ -89,7 +89,7 @@ class Class:
         except ValueError:
             pass  # a built-in class, refused below
         self.make, self.dropped = make, frozenset(dropped)
-        sample = make()
+        sample = self._sample = make()
         kind: Any = type(sample)
         self.kind: type = kind
         self.name = kind.__name__
@@ -183,41 +183,91 @@ class Class:
             f"start with `drop_attributes={names}` to delete it"
         )
 
-    def restore(self, saved: Mapping[str, bytes], changed: Mapping[str, bool] | None = None) -> Any:
+    def _initial(self, live: bool) -> Any:
+        """Return an instance to fill. If `make` always returns the same, a trial gets a copy."""
+        instance = self.make()
+        if instance is self._sample and not live:
+            instance = blank(self.kind)
+            for name, value in state.restore(self._new[False], instance).items():
+                shapes.assign(instance, name, value)
+        return instance
+
+    def _check_added(self, instance: object, replaced: Collection[str]) -> None:
+        """Raise `PayloadError` if an attribute that stays shares a value with a `replaced` one."""
+        attributes = self.attributes(instance)
+        added = sorted(self.initial.intersection(attributes).difference(replaced))
+        for other in sorted(attributes.keys() & set(replaced)) if added else ():
+            values = shapes.walk([attributes[other]], self.kind)
+            lost = {id(one) for one in values if one is not instance and shapes.is_mutable(one)}
+            for name in added:
+                if not lost.isdisjoint(map(id, shapes.walk([attributes[name]], self.kind))):
+                    raise PayloadError(
+                        f"the new `{self.name}.{name}` shares a value with `{other}`, and would "
+                        "miss the data stored there. Use the previous code, and set the attribute "
+                        "in the `upgrade` method of a new version"
+                    )
+
+    def restore(
+        self,
+        saved: Mapping[str, bytes],
+        changed: Mapping[str, bool] | None = None,
+        *,
+        live: bool = False,
+    ) -> Any:
         """Return a saved instance. Attributes that were added since have their initial values.
 
         Those that were removed are left out, if they have not `changed`; else `PayloadError`.
+        Unless the instance is to be the `live` one, the program's own objects stay untouched.
         """
         if changed is None:  # in format 1: an unused attribute beside a new one was renamed
             renamed = any(not name.isupper() for name in self.declared - saved.keys())
-            changed = {n: True for n in saved if renamed and not source.may_use(self.kind, n)}
+            hidden = source.hidden(self.kind)
+            unused = (n for n in saved if n in hidden or not source.may_use(self.kind, n))
+            changed = dict.fromkeys(unused if renamed else (), True)
         self.check_takes(changed)
         gone = self.dropped.union(changed) - self.declared
-        instance = self.make()
+        instance = self._initial(live)
+        self._check_added(instance, saved)
         present = {name: one for name, one in saved.items() if one}
         try:
-            found = state.restore({n: one for n, one in present.items() if n not in gone}, instance)
+            kept = {name: one for name, one in present.items() if name not in gone}
+            found = state.restore(kept, instance, live=live)
         except PayloadError:
             if gone.isdisjoint(present):
                 raise
-            found = state.restore(present, instance)  # others refer to their values
-        for name in self.initial.intersection(saved):
+            found = state.restore(present, instance, live=live)  # others refer to their values
+        for name in self.initial.intersection(saved, self.attributes(instance)):
             object.__delattr__(instance, name)
         for name, value in found.items():
             if name not in gone:
                 shapes.assign(instance, name, value)
         return instance
 
-    def upgraded(self, old: object, previous: Class) -> Any:
-        """Return the instance that succeeds one of the previous version."""
-        instance = self.make()
+    def upgraded(self, old: object, previous: Class, *, live: bool = False) -> Any:
+        """Return the instance that succeeds one of the previous version; a trial unless `live`."""
+        instance = self._initial(live)
+        attributes = previous.attributes(old)
+        cyclic = _leads_to(attributes, old)
         if self.migrates:
             instance.upgrade(old)
+            if cyclic and not live and _leads_to(self.attributes(instance), old):
+                raise PayloadError(
+                    f"values still refer to the old {previous.name}; make them refer to `self` "
+                    f"in {self.name}.upgrade"
+                )
             return instance
-        for name, value in previous.attributes(old).items():
+        if not live:
+            self._check_added(instance, attributes)
+        if cyclic:
+            attributes = state.restore(state.save(attributes, owner=old), instance, live=live)
+        for name, value in attributes.items():
             if name in self._slots or hasattr(instance, "__dict__"):
                 shapes.assign(instance, name, value)
         return instance
+
+
+def _leads_to(attributes: Mapping[str, object], owner: object) -> bool:
+    return any(value is owner for value in shapes.walk(attributes.values(), type(owner)))
 
 
 def versions(make: Callable[[], object], dropped: Collection[str] = ()) -> dict[int, Class]:
@@ -227,4 +277,14 @@ def versions(make: Callable[[], object], dropped: Collection[str] = ()) -> dict[
         chain.append(Class(previous, dropped))
         if chain[-1].version >= chain[-2].version:
             raise ClassError(f"{chain[-2].name} needs a higher version than {chain[-1].name}")
+    for position, one in enumerate(chain):
+        if one.migrates and any(_inherits_upgrade(one, other) for other in chain[position + 1 :]):
+            one.migrates = False
     return {one.version: one for one in chain}
+
+
+def _inherits_upgrade(later: Class, earlier: Class) -> bool:
+    """Whether the `upgrade` of a version is the one that has led to an earlier version."""
+    origin = next(base for base in later.kind.__mro__ if "upgrade" in vars(base))
+    derived = later.kind is not earlier.kind and issubclass(later.kind, earlier.kind)
+    return earlier.migrates and derived and issubclass(earlier.kind, origin)

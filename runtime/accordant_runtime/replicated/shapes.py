@@ -12,11 +12,12 @@ import datetime as dt
 import enum
 import sys
 from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from fractions import Fraction
 from functools import cache, cached_property
+from itertools import islice
 from operator import attrgetter
 from pathlib import PosixPath, PurePosixPath
 from random import Random
@@ -53,6 +54,7 @@ class Shape:
     def attributes(self, value: Any) -> dict[str, Any]:
         """Return what a value has in its `__dict__` and slots."""
         found = dict(vars(value)) if self.has_dict else {}
+        found.pop("__orig_class__", None)  # which `Box[int](1)` sets
         for name in self.slots:
             with suppress(AttributeError):
                 found[name] = getattr(type(value), name).__get__(value)
@@ -96,6 +98,12 @@ def _clock(kind: Any, *fields: str) -> Shape:
     return Shape(parts, lambda *given: kind(*given[:-1], fold=given[-1]))
 
 
+def _member(member: Any) -> list[object]:
+    """By name, since `auto()` renumbers when a member is added; by value if `_missing_` made it."""
+    name: Any = getattr(member, "_name_", None)
+    return [name] if type(member).__members__.get(name) is member else [None, member._value_]
+
+
 def _nothing(*_: object) -> tuple[()]:
     return ()
 
@@ -136,8 +144,8 @@ def shape_of(kind: Any) -> Shape:
         return STANDARD[kind]
     if issubclass(kind, enum.Flag):
         return Shape(lambda member: [member.value], kind)
-    if issubclass(kind, enum.Enum):  # by name, since `auto()` renumbers when a member is added
-        return Shape(lambda member: [member._name_], kind.__members__.__getitem__)
+    if issubclass(kind, enum.Enum):
+        return Shape(_member, lambda name, *value: kind(*value) if value else kind[name])
     has_dict = bool(kind.__dictoffset__)
     if issubclass(kind, tuple) and hasattr(kind, "_fields"):
         return Shape(tuple, lambda *parts: tuple.__new__(kind, parts), has_dict=has_dict)
@@ -166,6 +174,22 @@ def is_mutable(value: object) -> bool:
     except PayloadError:
         return False
     return shape.fill is not None and not (shape.frozen or hasattr(kind, "__get__"))
+
+
+def walk(values: Iterable[object], end: type) -> Iterator[object]:
+    """Yield once each value but atoms that these lead to, without entering instances of `end`."""
+    waiting, seen = list(values), dict[int, object]()
+    while waiting:
+        value = waiting.pop()
+        kind: Any = type(value)
+        if kind in ATOMS or id(value) in seen:
+            continue
+        seen[id(value)] = value
+        yield value
+        if kind is not end:
+            with suppress(PayloadError):
+                shape = shape_of(kind)
+                waiting += (*shape.parts(value), *shape.attributes(value).values())
 
 
 def _is_plain(kind: Any, slots: int) -> bool:
@@ -203,7 +227,9 @@ def declared(kind: Any) -> dict[str, Any]:
         annotated = (name for base in kind.__mro__ for name in getattr(base, "__annotations__", ()))
         fields = dict.fromkeys(created, REQUIRED)
         constants |= dict.fromkeys(annotated)
-    return dict.fromkeys([*constants, *source.assigned(kind)], OPTIONAL) | fields
+    found = dict.fromkeys([*constants, *source.assigned(kind)], OPTIONAL) | fields
+    hidden = source.hidden(kind)
+    return {name: default for name, default in found.items() if name not in hidden}
 
 
 OPTIONAL: Final = object()
@@ -236,6 +262,21 @@ def _sentinels(kind: type) -> dict[int, object]:
     }
 
 
+@cache
+def constants_of(kind: type) -> dict[int, object]:
+    """Return, by id, the mutable values that a class names, and their parts."""
+    named = [value for value, _ in source.reachable(list(source.methods(kind)))]
+    for used in source.used_classes(kind):
+        named += (one for name, one in source.members(used).items() if not name.startswith("__"))
+    found: dict[int, object] = {}
+    for root in {id(value): value for value in named}.values():
+        values = list(islice(walk([root], kind), _LARGEST_CONSTANT))
+        if len(values) < _LARGEST_CONSTANT:
+            found |= {id(one): one for one in values if type(one) is not kind and is_mutable(one)}
+    return found
+
+
+_LARGEST_CONSTANT: Final = 1000
 _BY_NAME: Final = (type, enum.Enum, type(None), ZoneInfo)
 
 _known: Final[dict[tuple[str, str], type]] = {}
