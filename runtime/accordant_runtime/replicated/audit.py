@@ -17,6 +17,7 @@ import msgspec
 from accordant_common.files import write_atomically
 
 from accordant_runtime.payloads import PayloadError, encode
+from accordant_runtime.replicated.errors import encoding
 from accordant_runtime.replicated.objects import ObjectMachine
 from accordant_runtime.replicated.shapes import ATOMS, STANDARD
 from accordant_runtime.replicated.watch import survey
@@ -43,7 +44,8 @@ class Record(msgspec.Struct):
 def record_of(machine: ObjectMachine, code: bytes) -> Record:
     """Return the record of an object; `PayloadError` if it cannot be encoded."""
     class_ = machine.class_
-    saved = class_.save(machine.instance, comparing=True)
+    with encoding():
+        saved = class_.save(machine.instance, comparing=True)
     digests = {name: (_digest(one), name in class_.initial) for name, one in saved.items()}
     changed = class_.changed(saved, comparing=True)
     return Record(machine.index, machine.time, digests, "", changed, code)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import traceback
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import Any, Final
 
 from accordant_common.errors import AccordantError
@@ -40,11 +41,30 @@ class ReplicaError(StorageError):
     """A replica must stop: its state differs from the others', or its code does not fit the log."""
 
 
+def described(error: BaseException) -> str:
+    """Return the class and message of an exception, whose own code may be faulty."""
+    try:
+        return traceback.format_exception_only(error)[0].strip().encode(errors="replace").decode()
+    except Exception:
+        return type(error).__name__
+
+
+@contextmanager
+def encoding() -> Iterator[None]:
+    """Turn whatever a user's values raise while they are inspected into a `PayloadError`."""
+    try:
+        yield
+    except PayloadError:
+        raise
+    except Exception as error:
+        raise PayloadError(f"a value cannot be encoded: {described(error)}") from None
+
+
 def returned(value: object) -> bytes:
     """Return the reply for a result."""
     try:
         return _RESULT + state.dumps(value)
-    except (PayloadError, MemoryError) as error:
+    except Exception as error:
         return _lost(error)
 
 
@@ -52,17 +72,25 @@ def as_payload(reply: bytes) -> bytes:
     """Return a reply for a node that reads only payloads."""
     try:
         return _RESULT + encode(outcome(reply), keep_order=True) if reply[:1] == _RESULT else reply
-    except PayloadError as error:
+    except Exception as error:
         return _lost(error)
 
 
 def _lost(error: Exception) -> bytes:
-    reason = str(error) or "out of memory"
+    reason = str(error) if type(error) is PayloadError else described(error)
+    reason = "out of memory" if type(error) is MemoryError else reason
     return raised(PayloadError(f"the method was executed, but its result is lost: {reason}"))
 
 
 def raised(error: BaseException) -> bytes:
     """Return the reply for an exception. Parts that are not payloads are replaced or left out."""
+    try:
+        return _raised(error)
+    except Exception:  # its class overrides `args`, for example
+        return _raised(RemoteError(described(error)))
+
+
+def _raised(error: BaseException) -> bytes:
     place, frame = "", error.__traceback__
     while frame is not None:
         place, frame = f"{frame.tb_frame.f_code.co_filename}:{frame.tb_lineno}", frame.tb_next
@@ -96,7 +124,8 @@ def outcome(reply: bytes) -> Any:
     error = _rebuilt(module, name, arguments)
     vars(error).update(fields)
     if place:
-        error.add_note(f"raised in the replicated object, at {place}")
+        with suppress(Exception):  # from the class's `__getattr__` or `__setattr__`
+            error.add_note(f"raised in the replicated object, at {place}")
     raise error
 
 

@@ -16,6 +16,7 @@ import signal
 import threading
 import traceback
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack, suppress
 from copy import deepcopy
 from dataclasses import dataclass
 from typing import Any, Final
@@ -36,7 +37,14 @@ from accordant_runtime.replicated.batch import (
 )
 from accordant_runtime.replicated.classes import Class, mismatch
 from accordant_runtime.replicated.determinism import at
-from accordant_runtime.replicated.errors import ReplicaError, Unavailable, raised, returned
+from accordant_runtime.replicated.errors import (
+    ReplicaError,
+    Unavailable,
+    described,
+    encoding,
+    raised,
+    returned,
+)
 from accordant_runtime.replicated.leases import Leases
 from accordant_runtime.replicated.parts import File, Files, ImageError
 from accordant_runtime.replicated.watch import Watch
@@ -167,22 +175,27 @@ class ObjectMachine:
         # Which other names exist depends on this node's code, so only versions can be compared.
         if name not in class_.methods and version != self.version:
             return self._missing(name)
-        watched = self.answers and watch.before(class_, self.instance, name)
+        try:
+            watched = self.answers and watch.before(class_, self.instance, name)
+        except Exception:  # due to a value that an earlier call has stored
+            watched = False
         self.changes += 1
         if name not in class_.methods:
             self.failed[position] = Failed(name, f"which {class_.name} lacks on this node", False)
             return self._missing(name)
         result, error = _run(self.instance, name, arguments)
-        problem = watch.after(class_, self.instance, watched)
+        try:
+            problem = watch.after(class_, self.instance, watched)
+        except Exception as unexpected:
+            problem = f"a stored value cannot be encoded: {described(unexpected)}"
         if error is not None:
-            failed = Failed(
-                name, f"which raises {traceback.format_exception_only(error)[0].strip():.200}"
-            )
+            failed = Failed(name, f"which raises {described(error):.200}")
             if type(error) is TypeError and version == self.version:
-                positional, named = state.loads(arguments)
-                if reason := mismatch(class_.methods[name], len(positional), tuple(named)):
-                    reason = f"with arguments that it does not take on this node ({reason})"
-                    failed = Failed(name, reason, False, kind == INVOKE)
+                with suppress(Exception):  # if it was the decoding that raised
+                    positional, named = state.loads(arguments)
+                    if reason := mismatch(class_.methods[name], len(positional), tuple(named)):
+                        reason = f"with arguments that it does not take on this node ({reason})"
+                        failed = Failed(name, reason, False, kind == INVOKE)
             self.failed[position] = failed
         if problem is not None:
             error = PayloadError(
@@ -233,12 +246,15 @@ class ObjectMachine:
             return self._missing(text)
         if kind == LEASE:
             return _reply(*_run(instance, text, arguments))
-        with self._watch.reading(class_, instance):
+        with ExitStack() as stack:
+            with suppress(Exception):  # the call that stored the value has reported it
+                stack.enter_context(self._watch.reading(class_, instance))
             return _reply(*_run(instance, text, arguments))
 
     def save(self) -> bytes:
         """Return the state as bytes; raises `PayloadError`."""
-        attributes, leases = self.class_.save(self.instance), LEASES.save(self.leases)
+        with encoding():
+            attributes, leases = self.class_.save(self.instance), LEASES.save(self.leases)
         changed = self.class_.changed(attributes)
         return _encode(_Saved(self.version, self.changes, attributes, leases, changed))
 
