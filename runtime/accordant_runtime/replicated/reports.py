@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from math import inf
 from typing import Final
 
 import msgspec
@@ -15,7 +16,7 @@ from accordant_runtime.replicated.members import learners, voters
 RECENT: Final = 10.0
 """Seconds. Older checks are being replayed, and older reports say nothing about a node's code."""
 _RUNNING: Final = 2.0
-"""Seconds. A member that is silent for longer does not hold up calls that it could not run."""
+"""Seconds. A minority that is silent for longer does not hold up calls that it could not run."""
 
 
 class Report(msgspec.Struct, array_like=True):
@@ -78,10 +79,18 @@ class Reports:
         return having == self._others()
 
     def lacking(self, version: int, method: str, count: int, named: tuple[str, ...]) -> list[str]:
-        """Return the running members whose class of that version does not take a call."""
-        return [
+        """Return the members that hold up a call, since their class of that version lacks it.
+
+        Silent ones count if the other voters are no majority: the call would commit only with
+        their help, and then stop them.
+        """
+        known = [
             id
-            for id, report in self._recent(_RUNNING)
+            for id, report in self._recent(inf)
             if (methods := (report.methods or {}).get(version)) is not None
             and (method not in methods or mismatch(methods[method], count, named))
         ]
+        counted = voters(self._node)
+        if 2 * sum(id not in known for id in counted) <= len(counted):
+            return known
+        return [id for id, _ in self._recent(_RUNNING) if id in known]
