@@ -88,8 +88,8 @@ def missing_data(id: NodeId, data: Path) -> MissingData:
         "acknowledged writes: mount its disk, or use `accordant members replace`, "
         "`accordant cluster replace` (Raft) or `accordant cluster restore`; if Raft has lost its "
         f"majority, `accordant node --restore` or `--force-new-cluster`. Only if {id} has "
-        "never run, add it to a running cluster with `accordant node --join`, or create its data "
-        "once with `accordant node --init` (in Python: "
+        "never run, add it to a running cluster with `accordant node --join` (in Python: "
+        "`join=True`), or create its data once with `accordant node --init` (in Python: "
         "accordant_runtime.host.creation.create_data). "
         "To start a whole local cluster over, remove the cluster's directory"
     )

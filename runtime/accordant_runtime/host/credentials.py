@@ -128,7 +128,7 @@ class Credentials:
                     file=str(path),
                     expires=datetime.fromtimestamp(end, UTC).isoformat(),
                     advice=f"run `accordant certs renew DIRECTORY {name}` where the CA's key is, "
-                    "copy the file here, and send the node SIGHUP",
+                    "copy the file here, and send `accordant node` SIGHUP or call `host.reload()`",
                 )
 
     def close(self) -> None:

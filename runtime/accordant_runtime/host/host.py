@@ -189,7 +189,24 @@ class Host:
             self.fail(error)
 
     def reload(self) -> bool:
-        """Read the certificates and the cluster file again; False, logged, if one is unusable."""
+        """Read the certificates and the cluster file again; False, logged, if one is unusable.
+
+        From another thread, it waits for the node's event loop.
+        """
+        if not self._running or asyncio._get_running_loop() is self._loop:
+            return self._reload()
+
+        async def reload() -> bool:
+            return self._reload()
+
+        future = asyncio.run_coroutine_threadsafe(reload(), self._loop)
+        while self._loop.is_running():
+            with suppress(TimeoutError):
+                return future.result(0.1)
+        future.cancel()
+        return False
+
+    def _reload(self) -> bool:
         usable = self._running and (self._credentials is None or self._credentials.reload())
         try:
             if self._running:
