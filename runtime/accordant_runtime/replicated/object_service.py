@@ -10,6 +10,7 @@ import asyncio
 import threading
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import cache, partial
 from time import monotonic, perf_counter
 from typing import Any, Final
@@ -36,6 +37,7 @@ from accordant_runtime.replicated.objects import (
     head_of,
     is_interrupt,
 )
+from accordant_runtime.replicated.parts import ImageError
 from accordant_runtime.replicated.replay import ADVICE, Replay
 from accordant_runtime.replicated.reports import RECENT, Report, Reports
 from accordant_runtime.replicated.service import Service
@@ -84,6 +86,16 @@ class Call:
         self.done(kind(error.text.partition(" ")[2]))
 
 
+def _left_behind(id: str, peer: str, index: int) -> ReplicaError:
+    return ReplicaError(
+        f"no repair from this node: its state ends at entry {index}, and {peer} has compacted the "
+        f"entries after it. Its data is unchanged. To keep the later calls, use "
+        f"`repair_from={peer!r}`. To keep this state and lose them, make a new cluster of this "
+        f"node's data with `accordant node --force-new-cluster`, and start it with "
+        f"`repair_from={id!r}`; see `Recovering Raft from one disk` in docs/cluster.md"
+    )
+
+
 class ObjectService(Service[ObjectMachine]):
     """One replica. If it has diverged, it stops, or waits for the state of `repair_from`."""
 
@@ -112,6 +124,7 @@ class ObjectService(Service[ObjectMachine]):
         self._checked_changes = -1  # so that a node that starts is compared at once
         self._check_at = self._upgrade_at = self._cost = 0.0
         self._proposing = self._admitting = False
+        self._replaced = False  # whether another node's snapshot has replaced a diverged state
         self._greeted: set[str] = set()
         self._repaired = self._compact_from = 0
 
@@ -132,6 +145,9 @@ class ObjectService(Service[ObjectMachine]):
         for name in self.classes[max(self.classes)].unsaved():
             advice = "create it in __init__, or name it in capitals if it never changes"
             node.logger.warning("class attribute not in snapshots", attribute=name, advice=advice)
+        if (chosen := self._repair_from) is not None:
+            advice = f"{chosen} must be a running member, started with `repair_from={chosen!r}`"
+            node.logger.warning("waiting for a repair", repair_from=chosen, advice=advice)
         try:
             if replay.record.diverged and self._repair_from is None:
                 raise ReplicaError(f"{replay.record.diverged}. {ADVICE}")
@@ -139,6 +155,8 @@ class ObjectService(Service[ObjectMachine]):
                 self._format.own = head_of(own)
                 self.replica.machine = self._format.read(own)
                 self._changed()
+            elif replay.record.diverged:
+                self._replaced = self._base > replay.record.index
         except ReplicaError as error:
             self.loop.call_soon(node.fail, error)
 
@@ -232,7 +250,8 @@ class ObjectService(Service[ObjectMachine]):
     ) -> Callable[[], Exception] | None:
         """Return what makes the error for a call that must not enter the log."""
         if diverged := self._replay.record.diverged:
-            return partial(Unavailable, f"{diverged}, and waits for its repair")
+            chosen = self._replay.repair_from
+            return partial(Unavailable, f"{diverged}, and waits for its repair from {chosen}")
         if not writes or form is None:
             return None
         if self.disk.full:
@@ -278,6 +297,21 @@ class ObjectService(Service[ObjectMachine]):
             self._judge()
 
     # --- comparing replicas ----------------------------------------------------------------------
+
+    def prepare(self, peer: str, message: Any) -> asyncio.Future[bool] | None:
+        """Stop before another node's snapshot replaces the state that a repair is to keep."""
+        own, replay = self._format.own, self._replay
+        if replay.repair_from == self.node.id:
+            committed: int = self.node.code.committed  # type: ignore[attr-defined]  # Raft's
+            reached = max(committed, own.index if own else 0)
+            with suppress(ImageError):
+                head = head_of(message.state)
+                if head.index > reached and head.repaired <= replay.record.index:
+                    self.loop.call_soon(self.node.fail, _left_behind(self.node.id, peer, reached))
+                    refused: asyncio.Future[bool] = self.loop.create_future()
+                    refused.set_result(False)
+                    return refused
+        return super().prepare(peer, message)
 
     def _is_sound(self) -> bool:
         """Whether the state is complete, and not known to be wrong."""
@@ -376,6 +410,10 @@ class ObjectService(Service[ObjectMachine]):
         if leader is None or replay.replaying or self.replica.is_loading:
             return None
         if replay.repair_from == self.node.id and machine.version:
+            if self._replaced:
+                reason = "another node's snapshot has replaced its state. Choose another node"
+                self.node.fail(ReplicaError(f"no repair from this node: {reason}"))
+                return None
             try:
                 return [REPAIR, self.version, b"%d" % machine.changes, machine.save()]
             except PayloadError as error:

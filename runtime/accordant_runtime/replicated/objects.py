@@ -363,7 +363,7 @@ def _image(head: _Head) -> bytes:
 class ObjectSnapshots:
     """`Snapshots` of an object. There are none while `allowed` is False.
 
-    `own` is a state that this replica had, which is restored in place of any earlier snapshot.
+    `own` is a state that this replica had. It is restored in place of a snapshot that is no newer.
     """
 
     def __init__(self, classes: Mapping[int, Class], skip: Mapping[int, str] | None = None) -> None:
@@ -397,7 +397,7 @@ class ObjectSnapshots:
         return self._machine(head, b"".join([await files.read(file) for file in head.files]))
 
     def _machine(self, head: _Head, data: bytes) -> ObjectMachine:
-        if self.own is not None and self.own.index > head.index:
+        if self.own is not None and self.own.index >= head.index:
             head, data = self.own, self.own.data
         machine = self.empty(head.index)
         machine.time, machine.repaired = head.time, head.repaired

@@ -35,6 +35,12 @@ ADVICE: Final = (
     "state. See `Diverging replicas` in docs/replicated.md"
 )
 _OLD_CODE: Final = "Repair with the previous code first, stop all nodes, and then change it"
+_NOT_REPRODUCED: Final = (
+    "If the class was changed, start the node with the previous code: the log is intact. Otherwise "
+    "a method is not deterministic or a read changes the state, and no replay gives the same "
+    "values. `repair_from` then keeps what this node stored when it last stopped gracefully, and "
+    "replays the rest. See `Diverging replicas` in docs/replicated.md"
+)
 
 
 class Replay:
@@ -55,12 +61,13 @@ class Replay:
         self._before = self.record.code
         self._entry: tuple[int, int] | None = None  # the index and time of the one being applied
         self._body, self._waived = b"", False
+        self._unchecked: tuple[int, int] | None = None  # first and last entry of replayed calls
 
     def own_state(self, base: int) -> bytes | None:
         """Return the snapshot to start from, if the log after `base` is not to be replayed."""
         with suppress(FileNotFoundError, ImageError):
             head = head_of(image := (self._node.directory / "own").read_bytes())
-            if head.index > base and (self.repair_from is not None or head.repaired > base):
+            if head.index >= base and (self.repair_from is not None or head.repaired > base):
                 self.replaying &= self.record.index > head.index
                 return image
         return None
@@ -91,6 +98,14 @@ class Replay:
 
     def repaired(self, machine: ObjectMachine) -> None:
         """Begin again with the state of a repair."""
+        if self._unchecked is not None:
+            first, last = self._unchecked
+            reason = (
+                f"no stored state or digest covers the calls in entries {first} to {last}, so "
+                "their effects may differ from those that callers saw"
+            )
+            self._node.logger.error("the replayed state is used", reason=reason)
+            self._unchecked = None
         self.keep(machine)
         self.replaying, self.repair_from = False, None
         self._store(Record())
@@ -99,6 +114,12 @@ class Replay:
         """Prepare for an entry."""
         entry = self._entry = index, header.time
         self._body = body
+        if self.repair_from == self._node.id and (
+            entry in self.outcomes.known or header.time < self._started
+        ):
+            with suppress(BatchError):
+                if any(map(method_of, read_commands(body))):
+                    self._unchecked = self._unchecked[0] if self._unchecked else index, index
         if entry in self.outcomes.known and self.outcomes.known[entry] is None:
             with suppress(BatchError):
                 for method in sorted({*filter(None, map(method_of, read_commands(body)))}):
@@ -156,6 +177,7 @@ class Replay:
         return self._before not in (b"", self._code)
 
     def _check_state(self, machine: ObjectMachine) -> None:
+        self._unchecked = None
         try:
             names = audit.replayed(machine, self.record)
         except PayloadError as error:
@@ -172,7 +194,7 @@ class Replay:
             # The operator has asked for it, or the node was killed and its state exists no more.
             self._node.logger.error("the replayed state is used", reason=reason)
         else:
-            self._stop(f"{reason}. No data is lost. {_OLD_CODE if chosen else ADVICE}")
+            self._stop(f"{reason}. {_OLD_CODE if chosen else _NOT_REPRODUCED}")
 
     def _stop(self, reason: str) -> None:
         # Nothing is stored, so the node starts again with the code that it had before.
