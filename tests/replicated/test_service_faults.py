@@ -119,11 +119,17 @@ def test_a_repair_never_takes_the_snapshot_of_another_node(tmp_path: Path) -> No
         for number in range(40):
             await nodes["s2"].put(number)
         await until(lambda: all(nodes.code(id).base > 20 for id in nodes))
-        await nodes.stop()  # which drops the entries that are queued for s1
-        await nodes.start(Store, "s2", "s3", repair_from="s1")
+
+        async def restart() -> None:
+            """Drop the entries that are queued for s1, and the pause between two snapshots."""
+            await nodes.stop()
+            await nodes.start(Store, "s2", "s3")
+
         for _ in range(2):
+            await restart()
             assert "has compacted" in await nodes.refusal(Store, "s1", repair_from="s1")
         old = shutil.copytree(tmp_path / "s1", tmp_path / "old")
+        await restart()
         await nodes.start(Store, "s1", repair_from="s2")
         await until(lambda: nodes.code("s1").base)
         await nodes.stop("s1")
