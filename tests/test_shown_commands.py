@@ -54,12 +54,17 @@ ARGUMENTS = {
 VALUES = {
     "FILE…": "tests/infer/protocols/election.accord",
     "PATH_OF_ACCORDANT": ".",
+    "accordant certs renew": (
+        "accordant certs init certs && accordant certs node certs a1 a2 && "
+        "accordant certs client certs alice && accordant certs renew"
+    ),
     "mutations.py specs/paxos.accord": "mutations.py specs/two_phase_commit.accord",
 }
-"""What replaces a placeholder or a long list of files."""
+"""What replaces a placeholder, a long list of files, or a command that needs others first."""
 
 ELSEWHERE = {
     "accordant cluster stop s2": "docs/tasks.md",
+    "accordant cluster replace s2": "docs/membership.md",
     "accordant cluster replace raft s3 --data repair": "tests/cluster/test_documentation.py",
     "accordant infer lock.accord": "tests/test_readme.py",
     "pytest test_vote.py": "tests/test_readme.py",

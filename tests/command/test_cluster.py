@@ -395,7 +395,8 @@ def test_a_backup_is_made_up_or_down_and_restored_down(tmp_path: Path) -> None:
     directory, backups = tmp_path / "data", tmp_path / "backups"
     data = ("--data", str(directory))
     lost = run("cluster", "backup", str(backups / "none"), *data)
-    assert (lost.code, lost.err) == (2, f"accordant: {directory} has no cluster\n")
+    advice = "for a deployed one, give --cluster FILE"
+    assert (lost.code, lost.err) == (2, f"accordant: {directory} has no cluster; {advice}\n")
     with up(directory, "--nodes", "2"):
         assert run("cluster", "request", "n1", "Put", "k", "1", *data).code == 0
         assert run("cluster", "backup", str(backups / "up"), *data) == Result(0, "", "")

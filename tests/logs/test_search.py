@@ -241,11 +241,10 @@ def test_no_part_of_a_simulated_run_is_rejected(path: Path, tmp_path: Path) -> N
 
 @pytest.mark.parametrize("name", sorted(CHEAP))
 def test_a_send_that_no_step_makes_does_not_pass(name: str, tmp_path: Path) -> None:
-    """The last send of a run is logged twice. Readings of a clock are only sampled."""
+    """The last send of a run is logged twice."""
     path = ROOT / "specs" / f"{name}.accord"
-    status = "unknown" if name == "timed_lease" else "deviates"
     events, options = simulated(path, tmp_path, 100, 1)
     last = max(i for i, event in enumerate(events) if event["event"].startswith("send"))
     log = [*events[: last + 1], events[last]]
     result = accordant.check_log(log, logged="all", search=3000, **options)
-    assert (result.status, result.line[1]) == (status, len(log)), result.text
+    assert (result.status, result.line[1]) == ("deviates", len(log)), result.text

@@ -50,7 +50,7 @@ BUGS = {
 @pytest.mark.usefixtures("no_scenarios")
 def test_one_participant_passes():
     play = {"p1": ["node", SOURCE]}
-    result = accordant.simulate("two_phase_commit", play=play, seeds=1, steps=60, faults="none")
+    result = accordant.simulate("two_phase_commit", play=play, seeds=2, steps=60, faults="none")
     assert result.status == "no violation", result.text
 
 
