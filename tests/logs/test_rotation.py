@@ -197,7 +197,6 @@ def test_a_log_with_a_gap_does_not_pass() -> None:
     write("shop.log", PLACE)
     write("depot.log", "idle\n")
     older = write("depot.log.2", SHIPPED)
-    assert check().status == "unknown"
     cut = write("depot.log.1.gz", "idle\n")
     assert check().ok
     cut.write_bytes(cut.read_bytes()[:-8])

@@ -219,7 +219,8 @@ AGAIN, ONCE = "else:\n            arm tick", "if count < 2:\n            arm tic
     [
         ("count = 2", AGAIN, Possible, Unknown),  # `possible` lets timers fire at any time
         ("count = 9", AGAIN, Possible, Unknown),  # in the wider range
-        ("count = 100", AGAIN, Unknown, Unknown),  # true, and not refuted by the range
+        ("count = 100", AGAIN, Possible, Unknown),  # in the range without gaps
+        ("count = 5000", AGAIN, Unknown, Unknown),  # true, and not refuted by the range
         ("count < 0", AGAIN, Unknown, Unknown),  # false, and does not pass by the range
         ("count = 4", ONCE, Reachable, Unknown),
     ],

@@ -59,14 +59,14 @@ def test_the_trial_of_an_upgrade_leaves_a_single_instance_alone() -> None:
     assert new.upgraded(old, previous, live=True) is store
 
 
-class Line(msgspec.Struct, dict=True):
+class Priced(msgspec.Struct, dict=True):
     count: int
 
     def __post_init__(self) -> None:
         vars(self)["total"] = 2 * self.count
 
 
-class Cents(msgspec.Struct):
+class Scaled(msgspec.Struct):
     amount: int
 
     def __post_init__(self) -> None:
@@ -81,13 +81,13 @@ class Offset(dt.tzinfo):
 
 
 def test_old_calls_and_snapshots_run_constructors() -> None:
-    data = payloads.encode([Line(3), Cents(1)])
+    data = payloads.encode([Priced(3), Scaled(1)])
     for line, cents in (state.loads(data), state.restore({"a": data})["a"]):
         assert (line.total, cents.amount) == (6, 10_000)
 
 
 def test_new_calls_and_payloads_keep_fields_and_derived_attributes() -> None:
-    values, time = [Line(3), Cents(1)], dt.datetime(2026, 1, 1, tzinfo=Offset())
+    values, time = [Priced(3), Scaled(1)], dt.datetime(2026, 1, 1, tzinfo=Offset())
     for line, cents, *_ in (
         state.loads(state.dumps(values)),
         state.loads(state.dumps([*values, time])),

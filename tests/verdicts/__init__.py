@@ -1,0 +1,1 @@
+"""Specs whose right verdict a shortcut could get wrong."""

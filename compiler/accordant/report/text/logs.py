@@ -21,7 +21,7 @@ def log_lines(model: Model, verdict: LogVerdict, seconds: float) -> Iterator[str
     """Yield the report."""
     line, count = verdict.line, plural(verdict.events, "logged event")
     if line is None:
-        start = "unknown: not all files were read; " if verdict.bounds else ""
+        start = "unknown: not all of the log was read; " if verdict.bounds else ""
         yield f"{model.name}: {start}an execution of the spec explains {count} ({seconds:.1f} s)"
         yield from _rows("because", verdict.bounds)
         steps = ", ".join(f"{event} ({n:,})" for event, n in verdict.inferred.items())

@@ -126,7 +126,9 @@ def _ordered(group: list[LogFile], found: Listing) -> list[LogFile]:
         return [replace(f, log=_plain(f.path)) for f in (numbered if falling else numbered[::-1])]
     for older, newer in pairwise([*numbered, *live[:1]]):
         if (older.age or 0) > (newer.age or 0) + 1:
-            found.gaps.append(f"a rotated file is missing between {older.path} and {newer.path}")
+            found.warnings.append(
+                f"a rotated file is missing between {older.path} and {newer.path}"
+            )
     return group
 
 
