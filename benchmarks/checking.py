@@ -71,7 +71,7 @@ def simulate(tree: Path, protocol: str, *options: str) -> tuple[float, Any]:
         text=True,
         check=False,
     )
-    if done.returncode not in (0, 4):  # in a single step no handler may run
+    if done.returncode not in (0, 3, 4):  # in a single step, no timer or handler may run
         raise SystemExit(
             f"accordant {' '.join(words)} failed in {tree}:\n{done.stdout}{done.stderr}"
         )
