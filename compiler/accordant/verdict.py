@@ -97,11 +97,31 @@ class Obligation(Struct, frozen=True):
 
 
 class ObligationResult(Struct, frozen=True):
-    """An obligation and its verdict; `seconds` of solving."""
+    """An obligation and its verdict; `seconds` of solving.
+
+    A proof `uses` some hypotheses. That of a `corollary` derives the property in one state.
+    """
 
     obligation: Obligation
     verdict: Verdict
     seconds: float
+    uses: frozenset[str] = frozenset()
+    corollary: bool = False
+
+
+class Induction(Struct, frozen=True):
+    """The proof of an upgrade: the `proofs` that the `kept` properties are inductive.
+
+    They are about the composition with the versions' `lemmas` and further `declarations`, in which
+    a full stop empties the `lost` histories. With `marks` it has the linearization points.
+    """
+
+    lemmas: tuple[str, ...]
+    declarations: str
+    lost: tuple[str, ...]
+    marks: bool
+    kept: frozenset[str]
+    proofs: tuple[ObligationResult, ...]
 
 
 class FactProved(Struct, frozen=True):

@@ -37,7 +37,7 @@ from accordant.upgrade import Composed, Lemma
 from accordant.upgrade.losses import exact, forgetting, lossy, needed, observed
 from accordant.upgrade.phases import phases
 from accordant.upgrade.quorums import inclusions, of_all_nodes
-from accordant.verdict import FactProved, Obligation, Reachable, Unknown
+from accordant.verdict import FactProved, Induction, Obligation, Reachable, Unknown
 
 _Lost: TypeAlias = frozenset[Symbol]
 """The histories of messages that a full stop empties."""
@@ -60,7 +60,7 @@ class Attempt:
     """What came of one mode. `how` says what proves it, or what is in the way.
 
     The `execution` is one of `composed`. `notes` are lines on a failed proof, and `bounds` on
-    claims that hold in some instances only.
+    claims that hold in some instances only. `induction` is the proof.
     """
 
     composed: Composed
@@ -69,6 +69,7 @@ class Attempt:
     execution: Reachable | None = None
     notes: tuple[str, ...] = ()
     bounds: tuple[str, ...] = ()
+    induction: Induction | None = None
 
 
 def attempt(
@@ -97,6 +98,7 @@ class _Proof:
         self._added = "".join(_version_order(composed))
         self._notes: list[str] = []
         self._vacuous = ""
+        self._induction: Induction | None = None
 
     def unknown(self, reason: str) -> Attempt:
         """Return the verdict without a proof or a counterexample."""
@@ -245,6 +247,15 @@ class _Proof:
         first_phase, others = phases(self._composed, model)
         houdini = Houdini(first_phase, candidates, self._options, self._progress)
         filtered = houdini.run(others, finish=finish)
+        if not filtered.failed:
+            self._induction = Induction(
+                tuple(lemma.property.name for lemma in (*self._facts, *lemmas)),
+                self._added + text_of(more),
+                tuple(sorted(symbol.name for symbol in lost)),
+                marks,
+                frozenset((*required, *filtered.kept)),
+                filtered.proofs,
+            )
         if not filtered.failed and houdini.excludes(self._stops):
             self._vacuous = "the assumptions of `on upgrade` never hold, so the proof is vacuous"
         return filtered
@@ -295,7 +306,9 @@ class _Proof:
             for finding in findings(model, Search(model), every, min(20.0, time_left())):
                 if finding.severity == "error" or finding.undecided:
                     self._vacuous = f"the versions' assumptions do not fit: {finding.message}"
-        return self.unknown(self._vacuous) if self._vacuous else Attempt(self._composed, True, how)
+        if self._vacuous:
+            return self.unknown(self._vacuous)
+        return Attempt(self._composed, True, how, induction=self._induction)
 
     def _refuted(self, execution: Reachable) -> Attempt:
         return Attempt(self._composed, False, f"{execution.name} is violated", execution)

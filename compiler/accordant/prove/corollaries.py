@@ -54,7 +54,7 @@ class Corollaries:
             if isinstance(proof.outcome, Proved):
                 self._derived.add(name)
                 own = (task for task in tasks if task.obligation.name == name)
-                found |= {task: replace(proof, task=task) for task in own}
+                found |= {task: replace(proof, task=task, corollary=True) for task in own}
         return found
 
     def derive(self, answers: list[Answer], refuted: Set[str], effort: Effort) -> None:
@@ -74,4 +74,6 @@ class Corollaries:
             self._derived.add(name)
             for place, answer in enumerate(answers):
                 if answer.obligation.name == name and not isinstance(answer.outcome, Proved):
-                    answers[place] = replace(answer, outcome=proof.outcome, core=proof.core)
+                    answers[place] = replace(
+                        answer, outcome=proof.outcome, core=proof.core, corollary=True
+                    )

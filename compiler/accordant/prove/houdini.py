@@ -21,7 +21,7 @@ from accordant.prove.prover import Effort
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
 from accordant.prove.unfinished import Progress
 from accordant.prove.verify import usable
-from accordant.verdict import Obligation, Proved
+from accordant.verdict import Obligation, ObligationResult, Proved
 
 _LOOK = 2.0
 """Seconds for a small counterexample to an obligation, before the solver gets more time."""
@@ -31,12 +31,14 @@ _LOOK = 2.0
 class Filtered:
     """The candidates that were `kept`. They prove the other claims, unless some have `failed`.
 
-    `obligations` counts those that needed a solver, now or in an earlier run.
+    `obligations` counts those that needed a solver, now or in an earlier run. `proofs` are their
+    results.
     """
 
     kept: frozenset[str]
     failed: tuple[Obligation, ...]
     obligations: int
+    proofs: tuple[ObligationResult, ...] = ()
 
 
 class Houdini:
@@ -76,7 +78,13 @@ class Houdini:
                     parts.append(self._part(*others[index - 1]))
                 parts[index]._filter(failed, finish)
         count = sum(len(part._answers) for part in parts)
-        return Filtered(self._candidates - self._dropped, tuple(failed.values()), count)
+        proofs = tuple(
+            ObligationResult(a.obligation, a.outcome, a.seconds, a.leans_on)
+            for part in parts
+            for a in part._answers
+            if isinstance(a.outcome, Proved)
+        )
+        return Filtered(self._candidates - self._dropped, tuple(failed.values()), count, proofs)
 
     def _part(self, model: Model, is_goal: Callable[[str], bool]) -> Houdini:
         part = Houdini(model, self._candidates, self._options, self._progress)

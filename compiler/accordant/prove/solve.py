@@ -57,12 +57,16 @@ NOT_ASKED: Final = Unknown("skipped, because another obligation is not proved")
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What came of one task. `core`: the names of the axioms and properties it leaned on."""
+    """What came of one task. `core`: the names of the axioms and properties it leaned on.
+
+    A `corollary` derives the property from these in one state.
+    """
 
     task: Task
     outcome: Outcome
     core: tuple[str, ...]
     seconds: float
+    corollary: bool = False
 
     @property
     def obligation(self) -> Obligation:

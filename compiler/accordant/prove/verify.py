@@ -210,6 +210,10 @@ class _Verification:
         for fact in facts:
             self.tell(fact)
         answers, results = self._answers()
+        results = [
+            structs.replace(result, uses=answer.leans_on, corollary=answer.corollary)
+            for answer, result in zip(answers, results, strict=True)
+        ]
         leaning = dependencies(answers)
         covered = self._covered(leaning)
         named = [covered is None or self._selected(r, covered) for r in results]

@@ -1,0 +1,104 @@
+"""The checker's rules as clauses for Z3, each of which knows the instances that it comes from."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from accordant.proofcheck import smtlib
+from accordant.proofcheck.instances import Ground
+from accordant.proofcheck.smtlib import Expr
+
+
+@dataclass(frozen=True)
+class Clause:
+    """One of the `literals` holds. That follows from the `origins`: rules with their terms."""
+
+    literals: tuple[Expr, ...]
+    origins: tuple[Expr, ...] = ()
+    is_law: bool = False
+
+
+class Clauses:
+    """The clauses of a query. `sorts` has their variables, which are universally quantified."""
+
+    def __init__(self, ground: Ground, laws: Ground) -> None:
+        self._rules = ground.rules
+        self.sorts: dict[str, str] = {}
+        self.all = [self._solved(c) for fact in ground.facts for c in self._clauses(fact)]
+        opened: set[str] = set()
+        self._add_rules(opened)
+        self.all = [replace(c, is_law=any(o[0] in laws.rules for o in c.origins)) for c in self.all]
+
+    def _add_rules(self, opened: set[str]) -> None:
+        for clause in self.all:  # an atom that stays in a clause has clauses of its own
+            positive = tuple(x for x in clause.literals if _head(x) != "not")
+            for name in smtlib.atoms(positive):
+                if name in self._rules and name not in opened:
+                    opened.add(name)
+                    rule = self._rules[name]
+                    own = rule.variables[: len(rule.atom) - 1] if rule.atom != name else ()
+                    atom = smtlib.call(name, [self._variable(sort) for _, sort in own])
+                    self.all += (
+                        self._solved(replace(c, literals=(("not", atom), *c.literals)))
+                        for c in self._clauses(atom)
+                    )
+
+    def variables(self, expr: Expr) -> list[str]:
+        """Return the variables in a term."""
+        return [name for name in smtlib.atoms(expr) if name in self.sorts]
+
+    def _variable(self, sort: str) -> str:
+        self.sorts[name := f"v{len(self.sorts)}"] = sort
+        return name
+
+    def _clauses(self, formula: Expr) -> list[Clause]:
+        head = _head(formula)
+        if (rule := self._rules.get(head)) is not None:
+            given = formula[1:] if isinstance(formula, tuple) else ()
+            terms = (*given, *(self._variable(sort) for _, sort in rule.variables[len(given) :]))
+            values = {name: term for (name, _), term in zip(rule.variables, terms, strict=True)}
+            found = self._clauses(smtlib.replaced(rule.body, values))
+            return [replace(c, origins=((head, *terms), *c.origins)) for c in found]
+        if len(parts := [*_operands(formula, "and")]) != 1:
+            return [clause for part in parts for clause in self._clauses(part)]
+        parts = [*_operands(parts[0], "or")]
+        inner = [part for part in parts if not self._rules.keys().isdisjoint(smtlib.atoms(part))]
+        if not inner and self.variables(formula):
+            inner = [part for part in parts if len([*_operands(part, "and")]) > 1]
+        if len(inner) != 1 or (len(parts) == 1 and _head(parts[0]) not in self._rules):
+            return [Clause(tuple(parts))]
+        others = tuple(part for part in parts if part is not inner[0])
+        return [replace(c, literals=(*others, *c.literals)) for c in self._clauses(inner[0])]
+
+    def _solved(self, clause: Clause) -> Clause:
+        """Apply the one-point rule: Z3 would do so without saying which term it took."""
+        for literal in clause.literals:
+            match literal:
+                case ("not", ("=", left, right)):
+                    for one, other in ((left, right), (right, left)):
+                        if one in self.sorts and one not in smtlib.atoms(other):
+                            rest = tuple(x for x in clause.literals if x is not literal)
+                            parts = (
+                                smtlib.replaced(x, {one: other}) for x in (rest, clause.origins)
+                            )
+                            return self._solved(Clause(*map(tuple, parts)))
+        return clause
+
+
+def _head(expr: Expr) -> str:
+    return expr if isinstance(expr, str) else str(expr[0])
+
+
+def _operands(formula: Expr, join: str, sign: bool = True) -> Iterator[Expr]:
+    """Yield the conjuncts or the disjuncts of a formula, or of its negation."""
+    match formula:
+        case ("not", inner):
+            yield from _operands(inner, join, not sign)
+        case ("=>", left, right):
+            yield from _operands(("or", ("not", left), right), join, sign)
+        case ("and" | "or" as head, *parts) if (head == join) == sign:
+            for part in parts:
+                yield from _operands(part, join, sign)
+        case _:
+            yield formula if sign else ("not", formula)

@@ -1,0 +1,71 @@
+"""The outline of a certificate, and the prover's unsat cores, from the results of a verification."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Set
+from dataclasses import dataclass
+from graphlib import CycleError, TopologicalSorter
+from typing import TypeAlias
+
+from accordant.model.system import Model
+from accordant.verdict import FactProved, Induction, ObligationResult, Proved, Report
+
+Cores: TypeAlias = Mapping[tuple[str, str | None], frozenset[str]]
+"""The hypotheses that the prover used, by claim and action; no action for the initial state."""
+
+COROLLARY = ""
+"""Stands for the action in the core of a corollary."""
+
+
+@dataclass(frozen=True)
+class Draft:
+    """What the prover says of one model."""
+
+    cores: Cores
+    omitted: tuple[str, ...]
+    corollaries: tuple[str, ...] = ()
+
+
+def of_report(report: Report, model: Model) -> Draft:
+    """Return the draft for all that a report calls proved. `model` has the linearization points."""
+    marks = [one.marks for one in report.linearizabilities if one.marks is not None]
+    proved = {r.property.name for r in (*report.properties, *marks) if r.status == "proved"}
+    cores = _cores(report.obligations)
+    proved |= {r.name for r in report.facts if isinstance(r.verdict, FactProved)}
+    # A report does not list all that its proofs depend on, such as the lemma of an object's marks.
+    while more := {n for key, core in cores.items() if key[0] in proved for n in core} - proved:
+        proved |= more
+    derived = {
+        name: core
+        for (name, action), core in cores.items()
+        if action == COROLLARY and name in proved
+    }
+    try:
+        order = tuple(name for name in TopologicalSorter(derived).static_order() if name in derived)
+    except CycleError:
+        order = tuple(derived)  # the checker will say which obligation fails
+    return Draft(cores, _others(model, proved), order)
+
+
+def of_induction(induction: Induction, model: Model) -> Draft:
+    """Return the draft for the proof of an upgrade."""
+    omitted = (p.name for p in model.properties if p.name not in induction.kept)
+    cores = _cores(induction.proofs)
+    used = frozenset[str]().union(*cores.values())
+    unused = (f.name for f in model.facts if f.name not in used and f.span is not None)
+    return Draft(cores, tuple(dict.fromkeys((*omitted, *unused))))
+
+
+def _cores(results: Iterable[ObligationResult]) -> Cores:
+    found: dict[tuple[str, str | None], frozenset[str]] = {}
+    for result in (one for one in results if isinstance(one.verdict, Proved)):
+        name, action = result.obligation.name, result.obligation.action
+        key = name, COROLLARY if result.corollary else action and action.name
+        found[key] = found.get(key, frozenset()) | result.uses
+    return found
+
+
+def _others(model: Model, proved: Set[str]) -> tuple[str, ...]:
+    assertions = (one for action in model.actions for one in action.assertions)
+    names = (one.name for one in (*model.facts, *model.properties, *assertions))
+    return tuple(name for name in dict.fromkeys(names) if name not in proved)

@@ -1,0 +1,119 @@
+"""Clauses as quantified formulas with triggers, for E-matching.
+
+A clause is instantiated where the atoms that it assumes occur. Its other variables are matched by
+the terms that it reads, or range over the *noticed* terms: the closed ones, and witnesses.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import islice, product
+from typing import Final
+
+from accordant.certify.clauses import Clause, Clauses
+from accordant.proofcheck import smtlib
+from accordant.proofcheck.smtlib import Expr, Signature
+
+_TRIGGERS: Final = 12
+"""The most alternative triggers of one clause."""
+
+
+@dataclass(frozen=True)
+class Tactic:
+    """How Z3 tries; `budget` counts its steps.
+
+    `notices`: 0 leaves the triggers to Z3; 1 notices closed terms; 2 witnesses too; 3 all that
+    instances read. `backward`: conclusions are triggers too. `models`: with model-based
+    instantiation. `depth` limits the generations of terms.
+    """
+
+    budget: int
+    notices: int = 2
+    backward: bool = False
+    models: bool = False
+    depth: int = 12
+    seed: int = 0
+
+
+class Triggers:
+    """The formulas for Z3. The clause with the number `n` has the identifier `qn`."""
+
+    def __init__(self, signature: Signature, clauses: Clauses, tactic: Tactic) -> None:
+        self._signature, self._clauses, self._tactic = signature, clauses, tactic
+        self._orders = () if tactic.models else tuple(signature.orders.values())
+
+    def formulas(self) -> Iterator[Expr]:
+        """Yield them."""
+        clauses, tactic = self._clauses, self._tactic
+        for number, clause in enumerate(clauses.all):
+            body = smtlib.joined("or", clause.literals)
+            terms = [*dict.fromkeys(_subterms(body))] if tactic.notices else []
+            yield from (
+                self._noticed(x) for x in terms if self._is_value(x) and not clauses.variables(x)
+            )
+            if not (variables := clauses.variables(body)):
+                yield body
+                continue
+            made = [x for x in terms if self._is_value(x) and clauses.variables(x)]
+            witnesses = [x for x in made if x[0].startswith("|some")]
+            noticed = {2: witnesses, 3: made}.get(tactic.notices, [])
+            if noticed:  # only where the premises hold
+                premises = [
+                    x for x in clause.literals if not any(w in _subterms(x) for w in noticed)
+                ]
+                rest = [x for x in clause.literals if x not in premises]
+                conclusion = ("and", smtlib.joined("or", rest), *map(self._noticed, noticed))
+                body = smtlib.joined("or", [*premises, conclusion])
+            hints: list[Expr] = [":qid", f"q{number}", ":weight", "3" if witnesses else "1"]
+            if tactic.notices:
+                for trigger in islice(self._triggers(clause, variables, terms), _TRIGGERS):
+                    hints += ":pattern", trigger
+            yield ("forall", tuple((v, clauses.sorts[v]) for v in variables), ("!", body, *hints))
+        for sort, elements in {**self._signature.enums, "Bool": ("true", "false")}.items():
+            yield from (self._noticed(element, sort) for element in elements)
+
+    def _is_value(self, term: Expr) -> bool:
+        rank = self._signature.functions.get(term if isinstance(term, str) else str(term[0]))
+        return rank is not None and rank[1] != "Bool"
+
+    def _noticed(self, term: Expr, sort: str = "") -> Expr:
+        head = term if isinstance(term, str) else str(term[0])
+        sort = sort or self._clauses.sorts.get(head) or self._signature.functions[head][1]
+        return (self._signature.declare(smtlib.name_of("noticed", sort), (sort,), "Bool"), term)
+
+    def _is_pattern(self, term: Expr) -> bool:
+        """Whether it has a variable, and no arithmetic or formula, which Z3 can't match."""
+        heads = (part[0] for part in _subterms(term) if isinstance(part, tuple))
+        known = all(
+            head in self._signature.functions and head not in self._orders for head in heads
+        )
+        return known and isinstance(term, tuple) and bool(self._clauses.variables(term))
+
+    def _triggers(self, clause: Clause, variables: list[str], terms: list[Expr]) -> Iterator[Expr]:
+        patterns = [x for x in terms if self._is_pattern(x) and "|some" not in smtlib.text(x)]
+        if (law := self._of_law(variables, patterns)) is not None and clause.is_law:
+            yield from law
+            return
+        negated = (x[1] for x in clause.literals if isinstance(x, tuple) and x[0] == "not")
+        starts = [[atom for atom in negated if self._is_pattern(atom)]]
+        if self._tactic.backward:
+            starts += ([x] for x in patterns if not self._is_value(x) and x not in starts[0])
+        for start in starts:
+            choices: list[list[Expr]] = []
+            for variable in (v for v in variables if v not in smtlib.atoms(tuple(start))):
+                reads = [x for x in patterns if variable in x and self._is_value(x)]
+                is_index = reads and self._clauses.sorts[variable] == "Int"
+                choices.append([self._noticed(variable), *(reads if is_index else ())])
+            yield from (tuple(dict.fromkeys((*start, *some))) for some in product(*choices))
+
+    def _of_law(self, variables: list[str], patterns: list[Expr]) -> list[Expr] | None:
+        """Return the terms that have all variables: a law is about those that occur anyway."""
+        whole: list[Expr] = [(x,) for x in patterns if {*variables} <= smtlib.atoms(x).keys()]
+        return whole or None
+
+
+def _subterms(term: Expr) -> Iterator[Expr]:
+    yield term
+    for part in term[1:] if isinstance(term, tuple) else ():
+        yield from _subterms(part)

@@ -1,0 +1,119 @@
+"""The certificate: what a proof needs, as data and as a JSON file."""
+
+from __future__ import annotations
+
+from typing import Any, Final, Literal, TypeAlias
+
+import msgspec
+
+FORMAT: Final = "accordant-certificate"
+VERSION: Final = 1
+
+Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
+
+
+class Refused(Exception):
+    """A certificate is damaged, or belongs to another spec. The message says why."""
+
+
+class _Part(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    pass
+
+
+class Comparison(_Part, frozen=True, tag="compare"):
+    """Asks for `laws.comparison` of `sums`, each a factor and a name, with a number of keys."""
+
+    sums: tuple[tuple[int, str], ...]
+    keys: int = 0
+
+
+class Regrouping(_Part, frozen=True, tag="regroup"):
+    """Asks for `laws.regrouping` of a sum, with the positions of the `outer` variables."""
+
+    sum: str
+    outer: tuple[int, ...]
+
+
+class Shift(_Part, frozen=True, tag="shift"):
+    """Asks for `laws.shift` of a sum."""
+
+    sum: str
+
+
+SumLaw: TypeAlias = Comparison | Regrouping | Shift
+
+
+class Evidence(_Part, frozen=True):
+    """Why one obligation holds: the names of the hypotheses that it `uses`, and hints.
+
+    Each of `instances` is a list: the name of a quantifier, and a term for each of its variables.
+    If they are given, the solver gets them and no quantifiers.
+    """
+
+    uses: tuple[str, ...] = ()
+    laws: tuple[SumLaw, ...] = ()
+    instances: tuple[list[Any], ...] | None = None
+
+
+class Proof(_Part, frozen=True):
+    """The evidence for the obligations of one model, by their names.
+
+    `omitted` are the claims that it neither proves nor uses. Each of `corollaries` follows in one
+    state from the inductive properties and the corollaries before it.
+    """
+
+    obligations: dict[str, Evidence]
+    omitted: tuple[str, ...] = ()
+    corollaries: tuple[str, ...] = ()
+
+
+class Version(_Part, frozen=True):
+    """A spec: the digest of its text and imports, and the declarations that were inferred."""
+
+    file: str
+    sha256: str
+    declarations: str = ""
+
+
+class Upgrade(_Part, frozen=True):
+    """The proof of one mode of an upgrade; `earlier` has the modes of the upgrades before it.
+
+    `lemmas` name invariants and facts of the versions, and `declarations` are further ones. The
+    full stop empties the `lost` histories. With `marks` it covers the linearization points.
+    """
+
+    mode: Mode
+    proof: Proof
+    earlier: tuple[Mode, ...] = ()
+    lemmas: tuple[str, ...] = ()
+    declarations: str = ""
+    lost: tuple[str, ...] = ()
+    marks: bool = False
+
+
+class Certificate(_Part, frozen=True):
+    """The `proof` of a spec, and those of its `upgrades` from `previous` versions, oldest first."""
+
+    format: str
+    version: int
+    spec: Version
+    proof: Proof
+    previous: tuple[Version, ...] = ()
+    upgrades: tuple[Upgrade, ...] = ()
+
+    def text(self) -> str:
+        """Return the content of its file."""
+        return msgspec.json.encode(self).decode() + "\n"
+
+
+def parse(text: str) -> Certificate:
+    """Return the certificate in a text. Raises `Refused`."""
+    try:
+        data = msgspec.json.decode(text)
+        if not isinstance(data, dict) or data.get("format") != FORMAT:
+            raise Refused("it is not a certificate")
+        if data.get("version") != VERSION:
+            raise Refused(f"it has format version {data.get('version')}, not {VERSION}")
+        return msgspec.convert(data, Certificate)
+    except (msgspec.MsgspecError, RecursionError, UnicodeError) as error:
+        raise Refused(f"it is damaged: {error}") from None

@@ -1,0 +1,102 @@
+"""The solver that answers scripts: cvc5 if it is installed, and otherwise Z3.
+
+Limits count the solver's steps, so an answer does not depend on how busy the machine is.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from importlib.metadata import PackageNotFoundError, version
+from pathlib import Path
+from typing import Final, Literal, TypeAlias
+
+Answer: TypeAlias = Literal["unsat", "sat", "unknown"]
+Options: TypeAlias = Mapping[str, str | int | bool]
+
+_ATTEMPTS: Final[Mapping[str, tuple[Options, ...]]] = {
+    "cvc5": (
+        {"enum-inst": "true", "rlimit": 30_000},
+        {"finite-model-find": "true", "rlimit": 30_000},
+    ),
+    "Z3": ({"rlimit": 5_000_000}, {"rlimit": 20_000_000, "random_seed": 1}),
+}
+"""How a script with quantifiers is tried, in turn."""
+
+_DECIDABLE: Final[Mapping[str, Options]] = {"cvc5": {}, "Z3": {}}
+
+_REMEMBERED: Final = 200_000
+"""The file of remembered answers starts again when it has this many."""
+
+
+def installed() -> tuple[str, str]:
+    """Return the name and the version of the solver to use."""
+    with suppress(PackageNotFoundError):
+        return "cvc5", version("cvc5")
+    return "Z3", version("z3-solver")
+
+
+class Solver:
+    """Answers scripts. The file `memory` has the digests of those that it found unsatisfiable."""
+
+    def __init__(self, name: str, release: str, memory: Path | None = None) -> None:
+        self.name, self._release, self._memory = name, release, memory
+        self._known: set[bytes] = set()
+        with suppress(OSError):
+            self._known = set(memory.read_bytes().split() if memory else ())
+            if memory is not None and len(self._known) > _REMEMBERED:
+                memory.unlink()
+
+    def answer(self, script: str, deadline: float, *, decidable: bool) -> Answer:
+        """Decide a script, unless `time.monotonic` reaches the deadline."""
+        digest = hashlib.sha256(f"{self.name} {self._release}\n{script}".encode()).hexdigest()
+        if digest.encode() in self._known:
+            return "unsat"
+        answer: Answer = "unknown"
+        for options in (_DECIDABLE[self.name],) if decidable else _ATTEMPTS[self.name]:
+            milliseconds = int(min(1000 * (deadline - time.monotonic()), 2**31 - 1))
+            if answer == "unknown" and milliseconds > 0:
+                answer = (_cvc5 if self.name == "cvc5" else _z3)(script, options, milliseconds)
+        if answer == "unsat":
+            self._known.add(digest.encode())
+            self._remember(digest)
+        return answer
+
+    def _remember(self, digest: str) -> None:
+        if self._memory is not None:
+            with suppress(OSError):
+                self._memory.parent.mkdir(parents=True, exist_ok=True)
+                with self._memory.open("a", encoding="ascii") as file:
+                    file.write(f"{digest}\n")
+
+
+def _cvc5(script: str, options: Options, milliseconds: int) -> Answer:
+    import cvc5
+
+    solver = cvc5.Solver(cvc5.TermManager())
+    for option, value in {**options, "tlimit-per": milliseconds, "incremental": "false"}.items():
+        solver.setOption(option, str(value))
+    parser = cvc5.InputParser(solver)
+    parser.setStringInput(cvc5.InputLanguage.SMT_LIB_2_6, script, "obligation")
+    printed = ""
+    while not (command := parser.nextCommand()).isNull():
+        printed += command.invoke(solver, parser.getSymbolManager())
+    return _answer(printed)
+
+
+def _z3(script: str, options: Options, milliseconds: int) -> Answer:
+    import z3
+
+    solver = z3.Solver(ctx=z3.Context())
+    solver.set(timeout=milliseconds, **options)
+    solver.from_string(script)
+    return _answer(str(solver.check()))
+
+
+def _answer(printed: str) -> Answer:
+    """Return what a solver said. Any further output, such as an error, makes it no answer."""
+    return (
+        "unsat" if printed.strip() == "unsat" else "sat" if printed.strip() == "sat" else "unknown"
+    )

@@ -1,0 +1,126 @@
+"""The models that a certificate is about, compiled from the specs and its declarations."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from accordant.diagnostics import Diagnostics, Source, SpecError
+from accordant.frontend import Compiled, compile_source
+from accordant.model.system import Fact, Model, Requested
+from accordant.proofcheck.certificate import Refused, Upgrade, Version
+from accordant.proofcheck.obligations import Case, Subject
+from accordant.syntax import parse, tree
+from accordant.upgrade import Composed, compose
+from accordant.upgrade.gates import symbol_of
+from accordant.upgrade.losses import forgetting, lossy, observed
+from accordant.upgrade.quorums import of_all_nodes
+
+
+def digest(spec: Compiled) -> str:
+    """Return the SHA-256 of the text of a spec and its imports, whatever their line endings."""
+    texts = [source.text.splitlines() for source in (spec.source, *spec.protocol.imports)]
+    return hashlib.sha256(json.dumps(texts).encode()).hexdigest()
+
+
+def extended(spec: Compiled, version: Version) -> Compiled:
+    """Return a spec with the declarations that were inferred for it. Raises `Refused`."""
+    if version.sha256 != digest(spec):
+        raise Refused(
+            f"it was written for another text ({version.file}) than that of {spec.source.path}"
+        )
+    if not version.declarations:
+        return spec
+    _check_declarations(version.declarations, spec)
+    text = f"{spec.source.text.rstrip()}\n\n{version.declarations}"
+    try:
+        return compile_source(Source(spec.source.path, text), spec.protocol.imports)
+    except SpecError as error:
+        raise _wrong(error) from None
+
+
+def _check_declarations(text: str, spec: Compiled) -> None:
+    """Refuse all but invariants, facts, histories and definitions with names of their own.
+
+    These add claims and ghost state. They change neither the executions nor the spec's claims.
+    """
+    diagnostics = Diagnostics()
+    parsed = parse(Source("the certificate", f"protocol Added\n\n{text}\n"), diagnostics)
+    try:
+        diagnostics.raise_errors()
+    except SpecError as error:
+        raise _wrong(error) from None
+    assert parsed is not None
+    if parsed != tree.Protocol(parsed.name, None, parsed.declarations, parsed.span):
+        raise Refused("it declares more than invariants, facts and histories")
+    texts = (source.text for source in (spec.source, *spec.protocol.imports))
+    code = re.sub(r'(?s)""".*?"""|#[^\n]*', " ", "\n".join(texts))
+    for one in parsed.declarations:
+        if isinstance(one, tree.DefinitionDeclaration):
+            if one.name.text in re.findall(r"\w+", code):
+                raise Refused(f"it defines `{one.name.text}`, a name that the spec uses")
+        elif not (isinstance(one, tree.PropertyDeclaration) and one.kind in ("invariant", "fact")):
+            raise Refused("it declares more than invariants, facts and histories")
+
+
+def _wrong(error: SpecError) -> Refused:
+    return Refused(f"it does not compile with the spec: {error.diagnostics[0].message}")
+
+
+def of_upgrade(
+    old: Sequence[Compiled], new: Compiled, upgrade: Upgrade
+) -> tuple[Subject, set[str]]:
+    """Return the composition of some versions, and the names of the properties that it claims."""
+    if len(upgrade.earlier) != len(old) - 1:
+        raise Refused("it is about another number of versions")
+    _check_declarations(upgrade.declarations, new)
+    try:
+        composed = compose(old, new, upgrade.mode, upgrade.earlier)
+        lemmas = [
+            x for x in (*composed.facts, *composed.lemmas) if x.property.name in upgrade.lemmas
+        ]
+        model = composed.extended(lemmas, upgrade.declarations).model
+    except SpecError as error:
+        raise _wrong(error) from None
+    if composed.gaps:
+        raise Refused(f"the upgrade cannot be proved: {composed.gaps[0]}")
+    model = model.with_marks if upgrade.marks else model
+    claims = {p.name for p in composed.model.properties if p.kind == "safety"}
+    claims |= {claim.name for claim in model.linearizabilities}
+    requests = {step.stop for step in composed.steps}
+    stops = {
+        action.name
+        for action in model.actions
+        if isinstance(action.trigger, Requested) and action.trigger.request in requests
+    }
+    # A stop loses the messages on lossy links, which only matters if nothing else reads them.
+    lost = {symbol for symbol in lossy(model) - observed(model) if symbol.name in upgrade.lost}
+    model = forgetting(model, stops, lost)
+    facts = (Fact(axiom.name, axiom.formula) for axiom in of_all_nodes(composed, model))
+    model = replace(model, facts=(*model.facts, *facts))
+    return Subject(model, _phases(composed, model)), claims
+
+
+def _phases(composed: Composed, model: Model) -> dict[str, tuple[Case, ...]]:
+    """Split the steps of nodes into those before a final full stop, and those after it.
+
+    After it all nodes count as migrated, except those of roles that halt for good. A node that
+    migrates later takes no step until then, and its migration touches no other node. So the
+    execution is equivalent to one in which it migrates at once, and stays down.
+    """
+    step = composed.steps[-1]
+    if step.stopped is None:
+        return {}
+    stopped = symbol_of(model.ghosts, step.stopped)
+    migrating = {r.type.name for r in composed.versions[-1].compiled.protocol.roles if not r.stops}
+    flags = (symbol_of(role, step.flag) for role in model.roles if role.name in migrating)
+    after = dict.fromkeys((stopped, *flags), True)
+    cases = Case("before the stop", {stopped: False}), Case("after the stop", after)
+    others = composed.upgrade_actions
+    return {
+        a.name: cases for a in model.actions if a.name not in others and not a.changed & {*after}
+    }

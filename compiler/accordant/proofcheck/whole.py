@@ -1,0 +1,94 @@
+"""Checking a certificate: the proof of the spec, and those of its upgrade."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import TypeAlias, get_args
+
+from accordant.frontend import Compiled
+from accordant.proofcheck import subjects
+from accordant.proofcheck.certificate import Certificate, Mode, Proof, Refused, Upgrade
+from accordant.proofcheck.check import Listed, Options, Status, Task, Verdict, check
+from accordant.proofcheck.obligations import Subject
+
+Progress: TypeAlias = Callable[[str, int, int], None]
+"""Gets the label of a part, the obligations that are done, and their number."""
+
+SPEC = "spec"
+
+_MODES: tuple[Mode, ...] = get_args(Mode)
+
+
+@dataclass(frozen=True)
+class Checked:
+    """The verdicts by `solver` on the obligations of each part: `SPEC`, or a mode of upgrading."""
+
+    solver: str
+    release: str
+    parts: dict[str, tuple[Verdict, ...]]
+
+    def having(self, status: Status) -> list[tuple[str, Verdict]]:
+        """Return the verdicts of one status, each with its part."""
+        return [
+            (p, v) for p, verdicts in self.parts.items() for v in verdicts if v.status == status
+        ]
+
+    @property
+    def status(self) -> Status:
+        """The worst verdict."""
+        if self.having("rejected"):
+            return "rejected"
+        return "undecided" if self.having("undecided") else "confirmed"
+
+
+def label(upgrade: Upgrade) -> str:
+    """Return the name of an upgrade's part, which says how earlier upgrades are taken."""
+    return ", then ".join((*upgrade.earlier, upgrade.mode))
+
+
+def check_certificate(
+    certificate: Certificate,
+    spec: Compiled,
+    options: Options,
+    previous: Sequence[Compiled] = (),
+    mode: Mode | None = None,
+    progress: Progress = lambda part, done, total: None,
+) -> Checked:
+    """Check all claims of a spec, and its upgrade from `previous` versions. Raises `Refused`.
+
+    That must be proved in `mode`, or in one that includes it; without a mode, in any.
+    """
+    new = subjects.extended(spec, certificate.spec)
+    if len(previous) != len(certificate.previous):
+        files = ", ".join(version.file for version in certificate.previous)
+        raise Refused(
+            f"it covers the upgrade from {files}; name these versions with --from"
+            if files
+            else "it does not cover the upgrade"
+        )
+    old = list(map(subjects.extended, previous, certificate.previous))
+    modes = {upgrade.mode for upgrade in certificate.upgrades}
+    if certificate.upgrades and not old:
+        raise Refused("it is damaged: it has an upgrade, but no earlier version")
+    own = spec.model.with_marks
+    claims = {one.name for one in (*own.facts, *own.properties)}
+    work = {SPEC: (Subject(new.model.with_marks), certificate.proof, claims)}
+    for upgrade in certificate.upgrades:
+        subject, claims = subjects.of_upgrade(old, new, upgrade)
+        work[label(upgrade)] = subject, upgrade.proof, claims
+    parts = {}
+    for name, (subject, proof, claims) in work.items():
+        task = Task(subject, proof.omitted, proof.corollaries, Listed(proof), options)
+        parts[name] = (*_omissions(subject, proof, claims), *check(task, partial(progress, name)))
+    if old and modes.isdisjoint(_MODES[_MODES.index(mode or "stop") :]):
+        missing = Verdict("the upgrade", "undecided", "the certificate does not prove it")
+        parts[mode or "upgrade"] = (missing,)
+    return Checked(*options.solver, parts)
+
+
+def _omissions(subject: Subject, proof: Proof, claims: Iterable[str]) -> list[Verdict]:
+    assertions = (one.name for action in subject.model.actions for one in action.assertions)
+    names = sorted({*claims, *assertions}.intersection(proof.omitted))
+    return [Verdict(name, "undecided", "the certificate does not prove it") for name in names]
