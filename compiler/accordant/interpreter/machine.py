@@ -1,0 +1,339 @@
+"""What a protocol does: its initial state, its steps, and its claims."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from fractions import Fraction
+from functools import partial
+from typing import NamedTuple
+
+from accordant.interpreter import operations
+from accordant.interpreter.patterns import fields_matcher
+from accordant.interpreter.scope import Run, Scope
+from accordant.interpreter.spec import Spec, handlers_of, walk
+from accordant.interpreter.state import (
+    CLOCK,
+    PHASE,
+    SHARED,
+    STATE,
+    Activation,
+    Choose,
+    Frame,
+    Holder,
+    Instance,
+    State,
+)
+from accordant.interpreter.statements import Disabled, Failed, block, send
+from accordant.interpreter.unknowns import attempt
+from accordant.interpreter.values import NONE, Map, Type, Undefined, Value, default, join
+from accordant.syntax import tree
+
+
+class Impossible(Exception):
+    """A step cannot be taken; the argument says why."""
+
+
+class Step(NamedTuple):
+    """One step of `node`.
+
+    `kind` is that of a handler's event, `crash`, `forge`, or `tick`; an upgrade has further ones.
+    `peer` sent the message, or receives the forged one. `handler` is None if the event is ignored.
+    The `arguments` of a tick are what the clock of each node gains.
+    """
+
+    kind: str
+    node: int = -1
+    name: str = ""
+    arguments: tuple[Value, ...] = ()
+    peer: int | None = None
+    handler: tree.Handler | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Claim:
+    """A claim, and its test on a state. `about` is `state`, `step` or `instance`."""
+
+    name: str
+    kind: str
+    about: str
+    holds: Callable[[State], bool]
+
+
+class Machine:
+    """The transition system of a spec."""
+
+    def __init__(self, spec: Spec) -> None:
+        self.spec, self.specs = spec, [spec]
+        self.handlers: dict[tuple[str, str, str], list[tree.Handler]] = {}  # role, kind, name
+        self.uses: dict[int, set[str]] = {}  # by the `id` of a handler
+        self._runs: dict[int, Run] = {}
+        self._initials: dict[int, Run] = {}
+        spec.compiled[operations.Claim] = [
+            self._linearizable(one) for one in spec.properties if one.kind == "linearizable"
+        ]
+        for name, role in spec.roles.items():
+            for state, handler in handlers_of(role):
+                event = handler.event
+                key = (name, event.kind, event.name.text if event.name else "")
+                self.handlers.setdefault(key, []).append(handler)
+                self._runs[id(handler)] = self._handler(role, state, handler)
+
+    # --- handlers ----------------------------------------------------------------------
+
+    def _handler(self, role: tree.RoleDeclaration, state: str | None, handler: tree.Handler) -> Run:
+        event, spec = handler.event, self.spec
+        name = event.name.text if event.name else ""
+        names: dict[str, Type] = {}
+        match_ = fields_matcher(event.patterns, spec.event(role.name.text, event.kind, name), names)
+        senders = []
+        if event.kind == "message":
+            origin = spec.named(event.sender_role.text) if event.sender_role else spec.ends(name)[0]
+            senders = ["the sender", *([event.sender.text] if event.sender else [])]
+            names |= dict.fromkeys(senders, origin)
+        scope = Scope(spec, role, formula=False, names=names)
+        guard = (tree.Require(handler.guard, handler.span),) if handler.guard else ()
+        body = block((*guard, *handler.body), scope)
+        self.uses[id(handler)] = scope.uses
+
+        def run(frame: Frame) -> None:
+            assert frame.activation is not None
+            sender, _, *values = frame.activation.row
+            if state is not None and frame.state.get(frame.node, STATE) != state:
+                raise Disabled
+            if event.sender_role and sender not in frame.state.instance.elements[origin.name]:
+                raise Disabled
+            if not match_(values, frame.names):
+                raise Disabled
+            frame.names.update(dict.fromkeys(senders, sender))
+            body(frame)
+
+        return run
+
+    def _linearizable(self, written: tree.PropertyDeclaration) -> operations.Claim:
+        assert isinstance(written.body, tree.NameExpression)
+        name = written.body.name.text
+        object_ = self.spec.declared[name]
+        outputs = {s.output.name.text: None for s in walk(object_, tree.OutputStatement)}
+        by = written.by.text if written.by else None
+        initial = partial(self.initial_values, object_, name)
+        claim = operations.Claim(self.spec, written.name.text, name, by, list(outputs), initial)
+        for handler in object_.handlers:
+            claim.handlers[handler.event.name.text] = self._handler(object_, None, handler)
+            if not any(use.startswith("assigns") for use in self.uses[id(handler)]):
+                claim.reads.add(handler.event.name.text)
+        return claim
+
+    # --- initial values ----------------------------------------------------------------
+
+    def _initial(self, type_: Type, written: tree.Expression | None, scope: Scope) -> Run:
+        """Return an initial value. That of a map can be the one of its entries."""
+        if written is None:
+            return lambda _: default(type_)
+        if type_.kind == "map":
+            found = scope.value(written).type
+            is_whole = found.parts and join(type_, found) and default(type_) is not None
+            if not is_whole:
+                entry = self._initial(type_.parts[1], written, scope)
+                return lambda f: Map((), entry(f))
+        return scope.value(written, type_).run
+
+    def initial_values(
+        self, role: tree.RoleDeclaration | None, holder: Holder, state: State
+    ) -> dict[str, Value]:
+        """Return the variables of a node or object as they are at first; or the global ghosts."""
+        values = dict(state.instance.constants.get(holder, {}))
+        for variable in role.variables if role else self.spec.all(tree.VariableDeclaration):
+            if variable.kind != "const":
+                if id(variable) not in self._initials:
+                    type_, scope = self.spec.type(variable.type), Scope(self.spec, role)
+                    self._initials[id(variable)] = self._initial(type_, variable.initial, scope)
+                run = self._initials[id(variable)]
+                values[variable.name.text] = attempt(run, Frame(state, holder))
+        if role is not None and isinstance(holder, int):
+            state.instance.meter.spend(len(values))
+            values |= {f"timer {timer.name.text}": Map((), NONE) for timer in role.timers}
+            values[STATE] = next((s.name.text for s in role.states if s.initial), "")
+            values[PHASE] = "new" if (role.name.text, "start", "") in self.handlers else "up"
+            values[CLOCK] = state.instance.clocks.get(holder, Fraction(0))
+        return values
+
+    def initial(self, instance: Instance) -> State:
+        """Return the initial state."""
+        state = State(instance, dict(instance.constants))
+        state.variables[SHARED] = self.initial_values(None, SHARED, state)
+        for name, role in self.spec.roles.items():
+            for node in instance.elements[name]:
+                state.variables[node] = self.initial_values(role, node, state)
+        for claim in operations.claims(self.spec):
+            state.variables[claim.object] = claim.initial(state)
+        return state
+
+    def unmet_assumption(self, instance: Instance) -> str | None:
+        """Return an assumption of the spec that an instance does not meet, if there is one."""
+        frame = Frame(State(instance, dict(instance.constants)))
+        spec = self.spec
+        written = [(p.name, p.assumption) for p in spec.all(tree.ParameterDeclaration)]
+        written += [(p.name, p.body) for p in spec.properties if p.kind == "assume"]
+        for name, condition in written:
+            if condition is not None and not self._formula(condition)(frame):
+                return name.text
+        for bound in spec.byzantine:
+            faulty = instance.faulty.intersection(instance.elements[bound.role.text])
+            if len(faulty) > self._formula(bound.limit)(frame):
+                return "byzantine"
+        return None
+
+    def _formula(self, written: tree.Expression) -> Run:
+        if id(written) not in self._runs:
+            self._runs[id(written)] = Scope(self.spec).condition(written).run
+        return self._runs[id(written)]
+
+    # --- steps -------------------------------------------------------------------------
+
+    def role_of(self, instance: Instance, node: int) -> tree.RoleDeclaration:
+        """Return the role of a node."""
+        return next(r for name, r in self.spec.roles.items() if node in instance.elements[name])
+
+    def handlers_for(self, state: State, step: Step) -> list[tree.Handler]:
+        """Return the handlers that are written for the event of a step."""
+        if step.node < 0:
+            return []
+        role = self.role_of(state.instance, step.node).name.text
+        return self.handlers.get((role, step.kind, step.name), [])
+
+    def spec_of(self, state: State, step: Step) -> Spec:
+        """Return the version of the spec in whose terms a step is."""
+        return self.spec
+
+    def take(self, state: State, step: Step, choose: Choose) -> State:
+        """Return the state after a step.
+
+        Raises `Impossible`, `Undecided`, or `Failed` if an assertion is false or code would raise.
+        """
+        state.instance.meter.spend(6)
+        after = state.successor()
+        if step.kind == "tick":
+            for node, gain in enumerate(step.arguments):
+                if node in after.variables:
+                    after.put(node, CLOCK, after.get(node, CLOCK) + gain)
+        elif step.kind == "crash":
+            if self.role_of(state.instance, step.node).never_crashes:
+                raise Impossible("the role never crashes")
+            _enter(after, step.node, "up")
+            self.crash(after, step.node)
+        elif step.kind == "forge":
+            if step.node not in state.instance.faulty:
+                raise Impossible("the node is not faulty")
+            row = (step.node, step.peer, *step.arguments)
+            send(after, step.name, self.spec.order(step.name), row)
+        else:
+            self._consume(after, step)
+            if step.handler is None:
+                self._ignore(after, step, choose)
+            elif not self._handle(after, step, step.handler, choose):
+                raise Impossible("the handler is not enabled")
+        return after
+
+    def crash(self, state: State, node: int) -> None:
+        """Crash a node in this state."""
+        role = self.role_of(state.instance, node)
+        initial = self.initial_values(role, node, state)
+        lost = [f"timer {timer.name.text}" for timer in role.timers]
+        if not role.stops:
+            lost += [v.name.text for v in role.variables if v.kind == "volatile"]
+            lost += [] if role.durable_state else [STATE]
+        state.variables[node] = state.variables[node] | {name: initial[name] for name in lost}
+        if role.stops or (role.name.text, "recover", "") in self.handlers:
+            state.put(node, PHASE, "down")
+
+    def _consume(self, state: State, step: Step) -> None:
+        """Test that the event can occur, and take it out of its link or timer."""
+        node = step.node
+        if step.kind == "recover" and self.role_of(state.instance, node).stops:
+            raise Impossible("the role stops")
+        _enter(state, node, {"start": "new", "recover": "down"}.get(step.kind, "up"))
+        row = (step.peer, node, *step.arguments)
+        if step.kind == "message" and step.name and not self.spec.order(step.name):
+            if all(event.row != row for event in state.events.get(("sent", step.name), ())):
+                raise Impossible("the message was not sent")
+        elif step.kind == "message":
+            copies = (c for c in deliverable(state) if (c.name, c.row) == (step.name, row))
+            if (copy := next(copies, None)) is None:
+                raise Impossible("the message is not the next on its link")
+            state.pending = tuple(other for other in state.pending if other is not copy)
+        elif step.kind == "timeout":
+            deadlines = state.get(node, f"timer {step.name}")
+            due = deadlines[step.arguments]
+            if self.spec.drift is not None and (due == NONE or state.get(node, CLOCK) < due[1]):
+                raise Impossible("the timer is not due")
+            state.put(node, f"timer {step.name}", deadlines.updated(step.arguments, NONE))
+
+    def _handle(
+        self,
+        state: State,
+        step: Step,
+        handler: tree.Handler,
+        choose: Choose,
+        answers: dict[object, Value] | None = None,
+    ) -> bool:
+        """Run a handler, and return whether it is enabled. With `answers`, as the code would."""
+        row, request = (step.peer, step.node, *step.arguments), ""
+        if step.kind == "request":
+            request, row = step.name, (step.node, None, *step.arguments)
+            if not operations.request(self.spec, state, request, row):
+                raise Impossible("the identifier is that of another request")
+        activation = Activation(row, choose, request)
+        if answers is not None:
+            activation.assuming, activation.answers = False, answers
+        try:
+            self._runs[id(handler)](Frame(state, step.node, {}, activation))
+        except Disabled:
+            return False
+        except Undefined as error:
+            raise Failed(error.span) from None
+        return True
+
+    def _ignore(self, state: State, step: Step, choose: Choose) -> None:
+        answers: dict[object, Value] = {}
+        for handler in self.handlers_for(state, step):
+            try:
+                enabled = self._handle(state.successor(), step, handler, choose, answers)
+            except Failed:
+                enabled = True
+            if enabled:
+                raise Impossible(f"the handler at line {handler.span.line} accepts the event")
+
+    # --- claims ------------------------------------------------------------------------
+
+    def claims(self) -> Iterator[Claim]:
+        """Yield the safety properties, invariants, facts and `linearizable` properties."""
+        for written in self.spec.properties:
+            if written.kind in ("safety", "invariant", "fact"):
+                scope = Scope(self.spec)
+                run = scope.condition(written.body).run
+                about = "step" if "old" in scope.uses else "state"
+                about = "instance" if written.kind == "fact" else about
+                yield Claim(written.name.text, written.kind, about, partial(_evaluate, run))
+        for claim in operations.claims(self.spec):
+            yield Claim(claim.name, "linearizable", "state", claim.holds)
+
+
+def _evaluate(formula: Run, state: State) -> bool:
+    return bool(formula(Frame(state)))
+
+
+def _enter(state: State, node: int, phase: str) -> None:
+    """Require a node to be in a phase; it is up afterwards."""
+    if state.get(node, PHASE) != phase:
+        raise Impossible(f"the node is {state.get(node, PHASE)}")
+    state.put(node, PHASE, "up")
+
+
+def deliverable(state: State) -> Iterator[Value]:
+    """Yield the pending copies that no other copy is ahead of on a `fifo` link."""
+    state.instance.meter.spend(len(state.pending))
+    for index, copy in enumerate(state.pending):
+        ahead = (other for other in state.pending[:index] if other.shares_link(copy))
+        if all(other.is_unordered_with(copy) for other in ahead):
+            yield copy

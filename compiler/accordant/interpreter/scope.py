@@ -1,0 +1,176 @@
+"""What names mean at a place in the spec, and the form in which an expression has its meaning.
+
+The meaning of an expression is a `Code`: its type, and a Python function from a frame to its value.
+Each class of the syntax tree has one rule, registered with `meaning`. Types are needed only where
+the same text has several meanings, as `{}`, `s + e` and `i - 1` do. Nothing is checked here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import singledispatch
+from types import MappingProxyType
+from typing import NamedTuple, TypeAlias
+
+from accordant.interpreter.spec import Spec, named
+from accordant.interpreter.state import Frame
+from accordant.interpreter.unknowns import WILDCARD
+from accordant.interpreter.values import ANY, BOOL, Type, Undecided, Undefined, Value, join
+from accordant.syntax import tree
+
+Run: TypeAlias = Callable[[Frame], Value]
+
+
+class Code(NamedTuple):
+    """The meaning of an expression. `binds` are the names that it binds if it is true."""
+
+    type: Type
+    run: Run
+    binds: Mapping[str, Type] = MappingProxyType({})
+
+
+@singledispatch
+def meaning(node: object, scope: Scope, expected: Type) -> Code:
+    """Return the meaning of an expression, where a value of the type `expected` is wanted."""
+    return undecided(f"the interpreter has no rule for {type(node).__name__}")
+
+
+def constant(type_: Type, value: Value) -> Code:
+    """Return the code of a fixed value."""
+    return Code(type_, lambda _: value)
+
+
+def undecided(reason: str, type_: Type = ANY) -> Code:
+    """Return the code of a value that the interpreter cannot tell."""
+
+    def run(_: Frame) -> Value:
+        raise Undecided(reason)
+
+    return Code(type_, run)
+
+
+def combined(type_: Type, function: Callable[..., Value], *operands: Code) -> Code:
+    """Return the code that evaluates all operands, and applies a function to their values."""
+    runs = [operand.run for operand in operands]
+    if len(runs) == 2:
+        left, right = runs
+        return Code(type_, lambda f: function(left(f), right(f)))
+    return Code(type_, lambda f: function(*[run(f) for run in runs]))
+
+
+def packed(type_: Type, parts: Sequence[Code]) -> Code:
+    """Return the code of the Python tuple of these values."""
+    runs = [part.run for part in parts]
+    return Code(type_, lambda f: tuple([run(f) for run in runs]))
+
+
+@dataclass(frozen=True, slots=True)
+class Scope:
+    """A place in a spec: in a `formula` or in code, in a role or not, and its local `names`.
+
+    `uses` collects `formula` if something here is no code, `old` if it reads the previous state,
+    and `assigns NAME`. `clocks` is set where clocks are read exactly, and collects whose they are.
+    In a migration, `other` is the version that `old` reads.
+    """
+
+    spec: Spec
+    role: tree.RoleDeclaration | None = None
+    formula: bool = True
+    names: Mapping[str, Type] = field(default_factory=dict)
+    uses: set[str] = field(default_factory=set)
+    clocks: list[str | None] | None = None
+    other: Spec | None = None
+
+    def binding(self, names: Mapping[str, Type]) -> Scope:
+        """Return the scope with further local names."""
+        return replace(self, names={**self.names, **names}) if names else self
+
+    def knows(self, name: str) -> bool:
+        """Whether a name is in scope."""
+        variable = self.role is not None and named(self.role.variables, name) is not None
+        return variable or name in self.names or name in self.spec.declared
+
+    def value(self, node: tree.Expression, expected: Type = ANY) -> Code:
+        """Return the meaning of an expression in which clocks are rounded."""
+        return meaning(node, self if self.clocks is None else replace(self, clocks=None), expected)
+
+    def condition(self, node: tree.Expression) -> Code:
+        """Return the meaning of an expression where a condition is expected."""
+        return self.defined(self.value(node, BOOL))
+
+    def defined(self, condition: Code) -> Code:
+        """Apply the rule that in a formula, a condition with an undefined operand is false."""
+        test = condition.run
+        if not self.formula or getattr(test, "is_total", False):
+            return condition
+
+        def run(frame: Frame) -> Value:
+            try:
+                return test(frame)
+            except Undefined:
+                return False
+
+        run.__dict__["is_total"] = True
+        return Code(BOOL, run, condition.binds)
+
+    def alike(self, nodes: Sequence[tree.Expression], expected: Type = ANY) -> list[Code]:
+        """Return the meanings of expressions that have one type. Exact clocks stay exact."""
+        codes = [meaning(node, self, expected) for node in nodes]
+        common = ANY
+        for code in codes:
+            common = join(common, code.type) or (code.type if code.type.parts else common)
+        return [
+            (code if code.type == common else meaning(node, self, common))._replace(type=common)
+            for node, code in zip(nodes, codes, strict=True)
+        ]
+
+    def arguments(
+        self,
+        fields: Sequence[tree.Parameter],
+        given: Sequence[tree.Expression | None],
+        kind: str = "call",
+    ) -> list[Code]:
+        """Return a code for each field. In an `event`, a field that is left out matches anything."""
+        labels = [one.name.text for one in fields]
+        types = [self.spec.type(one.type) for one in fields]
+        keywords = {i: k for i, k in enumerate(map(keyword, given)) if k and k[0] in labels}
+        if kind != "case" and len(given) == len(fields):
+            both_ways = (
+                types[i] == BOOL and self.knows(name) and type(given[i]) is not tree.KeywordArgument
+                for i, (name, _) in keywords.items()
+            )
+            if all(both_ways):
+                keywords = {}
+        nodes = dict(keywords.get(i) or (labels[i], node) for i, node in enumerate(given))
+        codes = []
+        for one, label, type_ in zip(fields, labels, types, strict=True):
+            if (node := nodes.get(label)) is not None:
+                codes.append((meaning if kind == "exact" else _rounded)(node, self, type_))
+            elif kind == "event" or one.default is None:
+                codes.append(constant(type_, WILDCARD))
+            else:
+                codes.append(Scope(self.spec).value(one.default, type_))
+        return codes
+
+
+def _rounded(node: tree.Expression, scope: Scope, expected: Type) -> Code:
+    return scope.value(node, expected)
+
+
+def keyword(node: tree.Expression | None) -> tuple[str, tree.Expression] | None:
+    """Read an argument that begins with `name =` as that name and the rest."""
+    match node:
+        case tree.KeywordArgument(name, value):
+            return name.text, value
+        case tree.BinaryExpression("=", tree.NameExpression(name), right, enclosed=False):
+            begins = (name.span.line, name.span.column) == (node.span.line, node.span.column)
+            return (name.text, right) if begins else None
+        case tree.BinaryExpression("and" | "or" | "implies" | "iff" as word, enclosed=False):
+            if first := keyword(node.left):
+                rest = tree.BinaryExpression(word, first[1], node.right, node.span, node.span)
+                return first[0], rest
+        case tree.ConditionalExpression(then, condition, otherwise, span, False):
+            if first := keyword(then):
+                return first[0], tree.ConditionalExpression(first[1], condition, otherwise, span)
+    return None

@@ -1,0 +1,409 @@
+"""Statements. They change the state of their frame.
+
+The iterations of a loop run one after the other. The rules for loops make that the same as running
+them at once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import singledispatch
+from itertools import count, islice
+from math import floor
+from typing import TypeAlias
+
+from accordant.diagnostics import Span
+from accordant.interpreter import expressions, operations
+from accordant.interpreter.binders import elements
+from accordant.interpreter.patterns import matcher
+from accordant.interpreter.scope import Code, Run, Scope, combined, packed
+from accordant.interpreter.spec import named
+from accordant.interpreter.state import CLOCK, SHARED, STATE, Copy, Frame, State
+from accordant.interpreter.values import ANY, NONE, Map, Type, Undecided, Undefined, Value
+from accordant.syntax import tree
+
+Effect: TypeAlias = tuple[Run, dict[str, Type]]
+"""What a statement does, and the names that it binds for the rest of its block."""
+_Write: TypeAlias = Callable[[Frame, Value], None]
+
+
+class Disabled(Exception):
+    """The handler is not enabled."""
+
+
+class Failed(Exception):
+    """An assertion is false."""
+
+    def __init__(self, span: Span) -> None:
+        self.span = span
+
+
+def block(body: Sequence[tree.Statement], scope: Scope) -> Run:
+    """Return the meaning of a sequence of statements."""
+    runs = []
+    for statement in body:
+        run, names = effect(statement, scope)
+        runs.append(run)
+        scope = scope.binding(names)
+
+    def run_all(frame: Frame) -> None:
+        frame.state.instance.meter.spend(3 * len(runs))
+        for run in runs:
+            run(frame)
+
+    return run_all
+
+
+@singledispatch
+def effect(node: object, scope: Scope) -> Effect:
+    """Return the meaning of one statement."""
+    raise Undecided(f"the interpreter has no rule for {type(node).__name__}")
+
+
+def _as_formula(scope: Scope) -> Scope:
+    return replace(scope, formula=True)
+
+
+def _scope_for(node: tree.Expression, scope: Scope) -> Scope:
+    """Return the scope of a formula if the expression is no code."""
+    trial = replace(scope, uses=set())
+    trial.value(node)
+    return _as_formula(scope) if "formula" in trial.uses else scope
+
+
+# --- assignments -----------------------------------------------------------------------
+
+
+def _variable(target: tree.Expression, scope: Scope) -> tuple[tree.VariableDeclaration, _Write]:
+    """Return the variable of which the target is a part, and how to write it."""
+    if isinstance(target, tree.FieldExpression | tree.IndexExpression):
+        if isinstance(target, tree.IndexExpression) or target.subject.span.text != "self":
+            return _variable(target.subject, scope)
+        target = tree.NameExpression(target.field, target.span)
+    assert isinstance(target, tree.NameExpression)
+    name = target.name.text
+    own = named(scope.role.variables, name) if scope.role else None
+    scope.uses.add(f"assigns {name}")
+    return (
+        own or scope.spec.declared[name],
+        lambda f, value: f.state.put(f.node if own else SHARED, name, value),
+    )
+
+
+def _writer(target: tree.Expression, scope: Scope) -> _Write:
+    if not isinstance(target, tree.FieldExpression | tree.IndexExpression):
+        return _variable(target, scope)[1]
+    whole = scope.value(target.subject)
+    if whole.type.kind == "role":
+        return _variable(target, scope)[1]
+    write = _writer(target.subject, scope)
+    if isinstance(target, tree.FieldExpression):
+        index = whole.type.labels.index(target.field.text)
+        return lambda f, value: write(f, _with(whole.run(f), index, value))
+    key = expressions.key_of(target, scope, whole.type).run
+    if whole.type.kind == "map":
+        return lambda f, value: write(f, whole.run(f).updated(key(f), value))
+    find = expressions.position(target, scope)
+    return lambda f, value: write(f, _with(whole.run(f), find(whole.run(f), key(f)), value))
+
+
+def _with(items: tuple[Value, ...], index: int, value: Value) -> tuple[Value, ...]:
+    return (*items[:index], value, *items[index + 1 :])
+
+
+def _assignment(
+    target: tree.Expression, scope: Scope, new: Callable[[Code, Scope], Code]
+) -> Effect:
+    """Assign what `new` makes of the present value. A ghost may lose its value, and no more."""
+    variable, write_all = _variable(target, scope)
+    if variable.kind == "ghost":
+        scope = _as_formula(scope)
+    write, value = _writer(target, scope), new(scope.value(target), scope).run
+
+    def run(frame: Frame) -> None:
+        try:
+            write(frame, value(frame))
+        except (Undecided, Undefined) as error:
+            if variable.kind != "ghost":
+                raise
+            undefined = Undecided(f"the ghost `{variable.name.text}` has an undefined value")
+            write_all(frame, error if isinstance(error, Undecided) else undefined)
+
+    return run, {}
+
+
+@effect.register
+def _assign(node: tree.Assign, scope: Scope) -> Effect:
+    def new(present: Code, inner: Scope) -> Code:
+        if node.operator != ":=":
+            return expressions.sum_of(node.operator[0], present, node.value, inner)
+        if present.type.kind == "map" and isinstance(node.value, tree.SetExpression):
+            return combined(present.type, lambda m: Map((), m.default), present)
+        return inner.value(node.value, present.type)
+
+    return _assignment(node.target, scope, new)
+
+
+@effect.register
+def _clear(node: tree.Clear, scope: Scope) -> Effect:
+    def new(present: Code, inner: Scope) -> Code:
+        names: dict[str, Type] = {}
+        match_ = matcher(node.pattern, present.type.parts[0], names)
+        test = inner.binding(names).condition(node.condition).run
+
+        def run(f: Frame) -> Map:
+            old = present.run(f)
+            kept = [e for e in old.entries.items() if not (match_(e[0], f.names) and test(f))]
+            return Map(kept, old.default)
+
+        return Code(present.type, run)
+
+    return _assignment(tree.NameExpression(node.variable, node.variable.span), scope, new)
+
+
+@effect.register
+def _perform(node: tree.Perform, scope: Scope) -> Effect:
+    call, spec = node.call, scope.spec
+    assert scope.role is not None or call.node is not None
+    if call.node is not None and call.node.span.text != "self":  # `append` or `extend`
+        more = call.arguments[0]
+        if call.function.text == "append":
+            more = tree.ListExpression((more,), more.span)
+        return _assign(tree.Assign(call.node, "+=", more, node.span), scope)
+    procedure = named(scope.role.procedures if scope.role else (), call.function.text)
+    fields = spec.record("", procedure.parameters)
+    key = (id(procedure), scope.formula)
+    if key not in spec.compiled:
+        names = dict(zip(fields.labels, fields.parts, strict=True))
+        inner = Scope(spec, scope.role, scope.formula, names)
+        spec.compiled[key] = block(procedure.body, inner), inner.uses
+    body, uses = spec.compiled[key]
+    scope.uses.update(uses)
+    arguments = packed(ANY, scope.arguments(procedure.parameters, call.arguments)).run
+
+    def run(f: Frame) -> None:
+        names = dict(zip(fields.labels, arguments(f), strict=True))
+        body(Frame(f.state, f.node, names, f.activation))
+
+    return run, {}
+
+
+@effect.register
+def _become(node: tree.Become, scope: Scope) -> Effect:
+    scope.uses.add(f"assigns {STATE}")
+    return lambda f: f.state.put(f.node, STATE, node.state.text), {}
+
+
+# --- control ---------------------------------------------------------------------------
+
+
+@effect.register
+def _let(node: tree.Let, scope: Scope) -> Effect:
+    value = _scope_for(node.value, scope).value(node.value)
+    names: dict[str, Type] = {}
+    match_ = matcher(node.pattern, value.type, names)
+    return lambda f: match_(value.run(f), f.names), names
+
+
+@effect.register
+def _if(node: tree.If, scope: Scope) -> Effect:
+    branches = []
+    for branch in node.branches:
+        scope = _scope_for(branch.condition, scope)
+        test = scope.condition(branch.condition)
+        branches.append((test.run, block(branch.body, scope.binding(test.binds))))
+    otherwise = block(node.otherwise or (), scope)
+    return lambda f: next((body for test, body in branches if test(f)), otherwise)(f), {}
+
+
+@effect.register
+def _match(node: tree.Match, scope: Scope) -> Effect:
+    scope = _scope_for(node.subject, scope)
+    subject, cases = scope.value(node.subject), []
+    for case in node.cases:
+        names: dict[str, Type] = {}
+        match_ = matcher(case.pattern, subject.type, names)
+        written = case.guard or tree.BoolLiteral(True, case.span)
+        inner = _scope_for(written, scope.binding(names))
+        guard = inner.condition(written)
+        cases.append((match_, guard.run, block(case.body, inner.binding(guard.binds))))
+
+    def run(frame: Frame) -> None:
+        value = subject.run(frame)
+        for match_, guard, body in cases:
+            if match_(value, frame.names) and guard(frame):
+                body(frame)
+                return
+
+    return run, {}
+
+
+@effect.register
+def _for(node: tree.For, scope: Scope) -> Effect:
+    scope = _scope_for(node.domain, scope)
+    domain = elements(node.domain, scope)
+    names: dict[str, Type] = {}
+    match_ = matcher(node.pattern, domain.type.parts[0], names)
+    body = block(node.body, scope.binding(names))
+
+    def run(frame: Frame) -> None:
+        assert frame.activation is not None
+        outer, this = frame.activation.loops, object()
+        for number, element in enumerate(domain.run(frame)):
+            if domain.type.kind == "set":
+                frame.activation.loops = (*outer, (this, number))
+            match_(element, frame.names)
+            body(frame)
+        frame.activation.loops = outer
+
+    return run, {}
+
+
+@effect.register
+def _pick(node: tree.Pick, scope: Scope) -> Effect:
+    written = node.domain
+    name = written.name.text if isinstance(written, tree.NameExpression) else ""
+    declared = None if name in scope.names else scope.spec.declared.get(name)
+    is_type = isinstance(declared, tree.OrderedDeclaration | tree.CounterDeclaration)
+    domain = None if is_type else elements(written, scope)
+    type_ = scope.spec.named(name) if domain is None else domain.type.parts[0]
+    names: dict[str, Type] = {}
+    match_ = matcher(node.pattern, type_, names)
+    test = scope.binding(names).condition(node.condition or tree.BoolLiteral(True, node.span))
+
+    def run(frame: Frame) -> None:
+        def fits(value: Value) -> bool:
+            frame.state.instance.meter.spend(1)
+            return match_(value, frame.names) and bool(test.run(frame))
+
+        if domain is not None:
+            options = list(filter(fits, domain.run(frame)))
+        elif not (options := list(islice(filter(fits, islice(count(), 1000)), 3))):
+            raise Undecided(f"no small value of {name} fits a `pick`")
+        if not options:
+            raise Disabled
+        chosen = frame.choose("pick", type_, options)
+        if not fits(chosen) or (domain is not None and chosen not in options):
+            raise Disabled
+
+    return run, {**names, **test.binds}
+
+
+def _check(condition: Code, error: Callable[[], Exception]) -> Effect:
+    def run(frame: Frame) -> None:
+        if not condition.run(frame):
+            raise error()
+
+    return run, dict(condition.binds)
+
+
+@effect.register
+def _require(node: tree.Require, scope: Scope) -> Effect:
+    return _check(scope.condition(node.condition), Disabled)
+
+
+@effect.register
+def _assume(node: tree.Assume, scope: Scope) -> Effect:
+    run, names = _check(_as_formula(scope).condition(node.condition), Disabled)
+
+    def assume(frame: Frame) -> None:
+        if names or frame.activation is None or frame.activation.assuming:
+            run(frame)
+
+    return assume, names
+
+
+@effect.register
+def _assert(node: tree.Assert, scope: Scope) -> Effect:
+    run, names = _check(_as_formula(scope).condition(node.condition), lambda: Failed(node.span))
+
+    def check(frame: Frame) -> None:
+        try:
+            run(frame)
+        except Undecided as reason:
+            frame.state.instance.open_assertions.setdefault(node.span, str(reason))
+            if names:
+                raise
+
+    return check, names
+
+
+@effect.register
+def _linearize(node: tree.Linearize, scope: Scope) -> Effect:
+    operation = node.operation and _as_formula(scope).value(node.operation)
+    return lambda f: operations.mark(scope.spec, f, operation), {}
+
+
+# --- messages, outputs and timers ------------------------------------------------------
+
+
+def send(state: State, name: str, order: str, row: tuple[Value, ...], loops: Value = ()) -> None:
+    """Put a message into the network; `order` is that of its links."""
+    state.instance.meter.spend(1)
+    state.record("sent", name, row)
+    if order:
+        serial = (state.number, len(state.pending))
+        state.pending = (*state.pending, Copy(name, row, order == "fifo", serial, loops))
+
+
+def _sending(message: tree.Message, receivers: Run, role: str, scope: Scope) -> Effect:
+    assert scope.role is not None
+    spec, name = scope.spec, message.name.text
+    spec.channels[scope.role.name.text, name, role] = None
+    fields = packed(ANY, scope.arguments(spec.fields(name), message.arguments)).run
+    order = spec.order(name)
+
+    def run(f: Frame) -> None:
+        assert f.activation is not None
+        values = fields(f)
+        for receiver in receivers(f):
+            send(f.state, name, order, (f.node, receiver, *values), f.activation.loops)
+
+    return run, {}
+
+
+@effect.register
+def _send(node: tree.Send, scope: Scope) -> Effect:
+    receivers = elements(node.receiver, scope)
+    return _sending(node.message, receivers.run, receivers.type.parts[0].name, scope)
+
+
+@effect.register
+def _reply(node: tree.Reply, scope: Scope) -> Effect:
+    role = scope.names["the sender"].name
+    return _sending(node.message, lambda f: [f.names["the sender"]], role, scope)
+
+
+@effect.register
+def _broadcast(node: tree.Broadcast, scope: Scope) -> Effect:
+    role = node.role.text
+    return _sending(node.message, lambda f: f.state.instance.elements[role], role, scope)
+
+
+@effect.register
+def _output(node: tree.OutputStatement, scope: Scope) -> Effect:
+    spec, name = scope.spec, node.output.name.text
+    fields = packed(ANY, scope.arguments(spec.fields(name), node.output.arguments)).run
+    if scope.role is not None and scope.role.sequential:
+        return lambda f: f.state.record("result", "", (name, *fields(f))), {}
+    return lambda f: operations.output(spec, f.state, name, (f.node, None, *fields(f))), {}
+
+
+@effect.register(tree.Arm)
+@effect.register(tree.Disarm)
+def _arm(node: tree.Arm | tree.Disarm, scope: Scope) -> Effect:
+    assert scope.role is not None
+    timer = named(scope.role.timers, node.timer.name.text)
+    name, delay = f"timer {timer.name.text}", (timer.delay or (150, 300))[0]
+    key = packed(ANY, scope.arguments(timer.fields, node.timer.arguments)).run
+
+    def run(f: Frame) -> None:
+        deadlines, which = f.state.get(f.node, name), key(f)
+        if isinstance(node, tree.Disarm):
+            f.state.put(f.node, name, deadlines.updated(which, NONE))
+        elif not node.if_idle or deadlines[which] == NONE:
+            due = floor(f.state.get(f.node, CLOCK)) + delay
+            f.state.put(f.node, name, deadlines.updated(which, (1, due)))
+
+    return run, {}
