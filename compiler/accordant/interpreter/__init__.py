@@ -7,5 +7,6 @@ to model. Start with `values` and `scope`; `machine` has the steps, and `search`
 from accordant.interpreter.machine import Machine
 from accordant.interpreter.search import Search, Violation, search
 from accordant.interpreter.spec import Spec
+from accordant.interpreter.upgrades import Upgrade
 
-__all__ = ["Machine", "Search", "Spec", "Violation", "search"]
+__all__ = ["Machine", "Search", "Spec", "Upgrade", "Violation", "search"]

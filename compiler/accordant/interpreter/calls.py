@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from accordant.interpreter import events
 from accordant.interpreter.binders import bind, elements, generated, inside, is_builtin, quantified
+from accordant.interpreter.conversion import Unconvertible, convert, counterpart
 from accordant.interpreter.patterns import matcher
 from accordant.interpreter.scope import (
     Code,
@@ -105,13 +106,14 @@ def _routine(
         names = {label: argument(frame) for label, argument in arguments}
         holds = scope.defined(Code(BOOL, body)).run
         state: State | None = frame.state
+        if frame.state.mixed:
+            raise Undecided("it reads a history across versions")
         while state is not None:
             state.instance.meter.spend(1)
             yield attempt(holds, Frame(state, SHARED, names))
             state = state.previous
 
     if getattr(routine, "history", False):
-        scope.uses.add("history")
         return scope.defined(Code(BOOL, lambda f: settle(ever(f), True)))
     return scope.defined(Code(BOOL, run)) if result == BOOL else Code(result, run)
 
@@ -167,13 +169,25 @@ def _old(node: tree.Expression, scope: Scope, expected: Type) -> Code:
     else:
         role = scope.other.roles[scope.role.name.text] if scope.role else None
         code = replace(scope, spec=scope.other, role=role, other=None).value(node)
+        if any(counterpart(type_, scope.other) != type_ for type_ in scope.names.values()):
+            return undecided("`old` in the scope of a name whose type changes", code.type)
 
     def run(frame: Frame) -> Value:
         if frame.state.previous is None:
             raise Undecided("there is no earlier state")
         return code.run(Frame(frame.state.previous, frame.node, frame.names))
 
-    return Code(code.type, run, code.binds)
+    if scope.other is None:
+        return Code(code.type, run, code.binds)
+    type_ = counterpart(code.type, scope.spec)
+
+    def converted(frame: Frame) -> Value:
+        try:
+            return convert(run(frame), code.type, type_, scope.spec)
+        except Unconvertible:
+            raise Undecided("a migration reads a value that its version lacks") from None
+
+    return Code(type_, converted)
 
 
 def _deadline(node: tree.Expression, scope: Scope) -> Code:

@@ -34,11 +34,11 @@ def quorums(spec: Spec, state: State, quorum: str, base: Collection[Value]) -> l
 
 def finite(spec: Spec, state: State, type_: Type) -> list[Value] | None:
     """Return all values of a type, or None if there are infinitely many or too many."""
-    cache = state.instance.finite
-    if type_ not in cache:
-        cache[type_] = _finite(spec, state, type_)
-        state.instance.meter.spend(len(cache[type_] or ()) // 4)
-    return cache[type_]
+    cache, key = state.instance.finite, (spec, type_)
+    if key not in cache:
+        cache[key] = _finite(spec, state, type_)
+        state.instance.meter.spend(len(cache[key] or ()) // 4)
+    return cache[key]
 
 
 def _finite(spec: Spec, state: State, type_: Type) -> list[Value] | None:

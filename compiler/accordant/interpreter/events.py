@@ -10,6 +10,8 @@ from accordant.interpreter.state import Copy, Event, Frame
 from accordant.interpreter.values import ANY, BOOL, Type, Undecided
 from accordant.syntax import tree
 
+_MARKS = ("invoked", "linearized")
+
 
 def occurrences(node: tree.Expression, scope: Scope) -> Run:
     """Return the function that yields the matching events or pending copies, oldest first."""
@@ -18,12 +20,12 @@ def occurrences(node: tree.Expression, scope: Scope) -> Run:
 
     def run(frame: Frame) -> Iterator[Event | Copy]:
         wanted, state = row(frame), frame.state
+        if state.mixed and (("unclear", key[1]) in state.events or node.kind in _MARKS):
+            raise Undecided("it reads events of the other version")
         if node.kind == "pending":
             state.instance.meter.spend(len(state.pending) // 8)
             return (c for c in state.pending if c.name == key[1] and wanted == c.row)
         events = state.events.get(key, ())
-        if isinstance(events, Undecided):
-            raise Undecided(*events.args)
         state.instance.meter.spend(1 + len(events) // 4)
         return (event for event in events if wanted == event.row)
 

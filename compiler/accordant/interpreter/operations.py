@@ -154,7 +154,7 @@ def mark(spec: Spec, frame: Frame, operation: Code | None) -> None:
     """Run `linearize`: apply an operation to the ghost object, if it is invoked."""
     assert frame.activation is not None
     state, row = frame.state, frame.activation.row
-    for claim in claims(spec):
+    for claim in () if state.mixed else claims(spec):
         if operation is not None:
             wanted = claim.key_type()
             fits = join(wanted, operation.type) if wanted else operation.type.kind == "role"

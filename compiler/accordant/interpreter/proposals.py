@@ -119,14 +119,15 @@ class Proposer:
             if isinstance(one, tree.OrderedDeclaration) and one.owner:
                 owners = instance.elements[one.owner.text]
                 instance.owners[name] = (*random.sample(owners, len(owners)), random.choice(owners))
+        everyone = range(next(nodes))
+        instance.born = frozenset(node for node in everyone if specs[1:] and random.random() < 0.2)
         if any(spec.drift is not None for spec in specs):
             starts = (0, 0, Fraction(1, 2), Fraction(999, 1000), abs(self._number()), 100_000)
-            instance.clocks = {n: Fraction(random.choice(starts)) for n in range(next(nodes))}
+            instance.clocks = {n: Fraction(random.choice(starts)) for n in everyone}
         return instance
 
-    def configure(self, machine: Machine, instance: Instance) -> None:
+    def configure(self, spec: Spec, instance: Instance) -> None:
         """Give values to the parameters and constants that have none."""
-        spec = machine.spec
         state, random = State(instance, instance.constants), self.random
         for parameter in spec.all(tree.ParameterDeclaration):
             number = random.choice((0, 1, 1, 2, 3, abs(self._number())))
@@ -213,7 +214,8 @@ class Proposer:
     def _input(self, machine: Machine, state: State, role: str, kind: str, name: str) -> Step:
         nodes = state.instance.elements[role]
         if kind == "timeout" and (machine.spec.drift is not None or self.random.random() < 0.6):
-            armed = [(n, k) for n in nodes for k in state.get(n, f"timer {name}").entries]
+            timers = {n: state.variables[n][f"timer {name}"] for n in nodes}
+            armed = [(n, key) for n in nodes for key in getattr(timers[n], "entries", ())]
             if armed:
                 node, arguments = self.random.choice(armed)
                 return Step(kind, node, name, arguments)
@@ -248,7 +250,7 @@ class Proposer:
         clock, marks = state.get(node, CLOCK), list[int]()
         for name, value in state.variables[node].items():
             if name.startswith("timer "):
-                marks += [due for _, due in value.entries.values()]
+                marks += [due for _, due in getattr(value, "entries", {}).values()]
             elif type(value) is int or isinstance(value, tuple):
                 marks += [
                     n for n in (value if isinstance(value, tuple) else [value]) if type(n) is int

@@ -12,6 +12,7 @@ from accordant.interpreter.proposals import Proposer, literals
 from accordant.interpreter.state import Instance, Meter, OutOfWork, State
 from accordant.interpreter.statements import Failed
 from accordant.interpreter.text import execution_text
+from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Type, Undecided, Value
 
 _Taken = tuple[Step, list[Value]]
@@ -119,7 +120,8 @@ class _Searcher:
             instance.finite.clear()
             try:
                 with limited(self.meter, self.work // 10):
-                    proposer.configure(self.machine, instance)
+                    for spec in specs:
+                        proposer.configure(spec, instance)
                     if self.machine.unmet_assumption(instance) is None:
                         return instance
             except Undecided as reason:
@@ -150,7 +152,13 @@ class _Searcher:
 
     def _step(self, proposer: Proposer, state: State, taken: list[_Taken]) -> State | None:
         """Take a random step, and add it to `taken`; or return None."""
-        if (proposed := proposer.step(self.machine, state)) is None:
+        machine = self.machine
+        proposed = (
+            machine.propose(proposer, state)
+            if isinstance(machine, Upgrade)
+            else proposer.step(machine, state)
+        )
+        if proposed is None:
             return None
         choices: list[Value] = []
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
-from typing import Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from accordant.diagnostics import Span
 from accordant.interpreter.values import Type, Undecided, Value
@@ -55,9 +55,10 @@ class Instance:
     owners: dict[str, tuple[int, ...]] = field(default_factory=dict)
     faulty: frozenset[int] = frozenset()
     clocks: dict[int, Fraction] = field(default_factory=dict)  # initial readings
+    born: frozenset[int] = frozenset()  # in an upgrade, the nodes that start in the new version
     meter: Meter = field(default_factory=Meter)
     open_assertions: dict[Span, str] = field(default_factory=dict)  # why they were undecided
-    finite: dict[Type, list[Value] | None] = field(default_factory=dict)  # a cache of `domains`
+    finite: dict[object, list[Value] | None] = field(default_factory=dict)  # a cache of `domains`
 
 
 class Event(NamedTuple):
@@ -98,16 +99,19 @@ class State:
     pending: tuple[Copy, ...] = ()
     previous: State | None = None
     number: int = 0
+    mixed: Any = None  # in an upgrade, a `Mixed`
 
     def successor(self) -> State:
         """Return a copy for the next step to change."""
         variables, events = dict(self.variables), dict(self.events)
-        return State(self.instance, variables, events, self.pending, self, self.number + 1)
+        return State(
+            self.instance, variables, events, self.pending, self, self.number + 1, self.mixed
+        )
 
     def is_like(self, other: State) -> bool:
         """Whether the two have the same variables, events and pending messages."""
         mine, theirs = ((s.variables, s.events, s.pending) for s in (self, other))
-        return mine == theirs
+        return mine == theirs and self.mixed is None
 
     def get(self, holder: Holder, name: str) -> Value:
         """Read a variable. One whose value could not be computed holds the reason."""

@@ -23,6 +23,8 @@ def execution_text(
         lines.append(f"  {parameter.name.text} = {instance.constants[SHARED][parameter.name.text]}")
     for name, owners in instance.owners.items():
         lines.append(f"  owners of {name}, in turn: {', '.join(f'#{n}' for n in owners)}")
+    if states and states[0].mixed:
+        lines += [f"  {_node(instance, n, machine)} starts new" for n in states[0].mixed.upgraded]
     if states:
         lines += _changes(machine, None, states[0])
     for number, step in enumerate(steps, 1):

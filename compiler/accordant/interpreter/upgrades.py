@@ -1,0 +1,349 @@
+"""A cluster in which nodes change from one version of a spec to the next.
+
+The state is kept twice, once in the terms of each version. A node's own version takes its step, and
+the other one sees the result converted. Where the language leaves open what a version sees, the
+variable holds an `Undecided`, so that no claim is refuted by it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import NamedTuple
+
+from accordant.interpreter.conversion import Unconvertible, convert, converts
+from accordant.interpreter.machine import Claim, Impossible, Machine, Step
+from accordant.interpreter.proposals import Proposer, constant_type
+from accordant.interpreter.scope import Run, Scope
+from accordant.interpreter.spec import Spec, named
+from accordant.interpreter.state import (
+    CLOCK,
+    PHASE,
+    SHARED,
+    STATE,
+    Activation,
+    Choose,
+    Frame,
+    Holder,
+    Instance,
+    State,
+)
+from accordant.interpreter.statements import Disabled, Failed, block
+from accordant.interpreter.values import Undecided, Undefined, Value
+from accordant.syntax import tree
+
+_UNKNOWN = Undecided("it reads what the other version has written")
+
+
+class Mixed(NamedTuple):
+    """The old version's state, the nodes that run the new one, and the step of the full stop."""
+
+    older: State | None
+    upgraded: frozenset[int]
+    stop: int | None = None
+
+
+class Upgrade(Machine):
+    """The executions of one mode: `stop`, `rolling` or `rollback`. States are the new version's."""
+
+    def __init__(self, old: Spec, new: Spec, mode: str) -> None:
+        super().__init__(new)
+        self.old, self.new, self.mode, self.specs = Machine(old), Machine(new), mode, [old, new]
+        if set(old.roles) != set(new.roles) or (old.drift is None) != (new.drift is None):
+            raise Undecided("the versions differ in their roles or in having clocks")
+        for role in (None, *new.roles):
+            for variable in _variables(new, role):
+                other = named(_variables(old, role), variable.name.text)
+                if other and "const" in (variable.kind, other.kind):
+                    before = (other.kind, constant_type(old, other))
+                    if before != (variable.kind, constant_type(new, variable)):
+                        raise Undecided(f"the constant `{variable.name.text}` changes its type")
+        self._migrations: dict[tuple[str, str | None], Run] = {}
+        for one in new.tree.migrations:
+            if one.kind == "upgrade" or mode == "rollback":
+                target, source = (new, old) if one.kind == "upgrade" else (old, new)
+                role_ = target.roles[one.role] if one.role else None
+                scope = Scope(target, role_, formula=role_ is None, other=source)
+                self._migrations[one.kind, one.role] = block(one.body, scope)
+
+    def claims(self) -> Iterator[Claim]:
+        """Yield the new version's safety claims. With a full stop they hold from then on."""
+        for claim in self.new.claims():
+            if claim.kind in ("safety", "linearizable"):
+
+                def holds(state: State, claim: Claim = claim) -> bool:
+                    return (self.mode == "stop" and state.mixed.stop is None) or claim.holds(state)
+
+                yield replace(claim, holds=holds)
+
+    def unmet_assumption(self, instance: Instance) -> str | None:
+        """Return an assumption of either version that an instance does not meet."""
+        return self.old.unmet_assumption(instance) or self.new.unmet_assumption(instance)
+
+    def initial(self, instance: Instance) -> State:
+        """Return the initial state. Without a stop, some nodes may start in the new version."""
+        older, state = self.old.initial(instance), self.new.initial(instance)
+        born = frozenset() if self.mode == "stop" else instance.born
+        older.mixed, state.mixed = Mixed(None, born), Mixed(older, born)
+        for view, machine in ((older, self.old), (state, self.new)):
+            for object_ in machine.spec.all(tree.RoleDeclaration):
+                if object_.sequential and (name := object_.name.text) in view.variables:
+                    view.variables[name] = dict.fromkeys(view.variables[name], _UNKNOWN)
+        self._share_ghosts(self.old, older, self.new, state)
+        for node in self._nodes(instance):
+            self._show(state, node)
+        return state
+
+    def _nodes(self, instance: Instance) -> list[int]:
+        return [node for role in self.spec.roles for node in instance.elements[role]]
+
+    def _version(self, state: State, node: int) -> tuple[Machine, State]:
+        is_new = node < 0 or node in state.mixed.upgraded
+        return (self.new, state) if is_new else (self.old, state.mixed.older)
+
+    def spec_of(self, state: State, step: Step) -> Spec:
+        """Return the version that the node of a step runs."""
+        return self._version(state, step.node)[0].spec
+
+    def handlers_for(self, state: State, step: Step) -> list[tree.Handler]:
+        """Return the handlers of that version for the step's event."""
+        machine, view = self._version(state, step.node)
+        return machine.handlers_for(view, step)
+
+    def propose(self, proposer: Proposer, state: State) -> Step | None:
+        """Return a step that may be possible."""
+        random, mixed = proposer.random, state.mixed
+        node = random.choice(self._nodes(state.instance))
+        if self.mode == "stop" and mixed.stop is None:
+            if random.random() < 0.15 * proposer.weight("upgrade"):
+                return Step("stop")
+        elif random.random() < (0.8 if mixed.stop else 0.1 * proposer.weight("upgrade")):
+            if node not in mixed.upgraded or self.mode == "rollback":
+                return Step("rollback" if node in mixed.upgraded else "upgrade", node)
+        machine, view = self._version(state, node)
+        step = proposer.step(machine, view)
+        if step is None or step.node < 0:
+            return step if machine is self.new or machine.spec.drift == self.spec.drift else None
+        return step if self._version(state, step.node)[0] is machine else None
+
+    # --- steps -------------------------------------------------------------------------
+
+    def take(self, state: State, step: Step, choose: Choose) -> State:
+        """Return the state after a step."""
+        older, upgraded, stop = state.mixed
+        if step.kind in ("stop", "upgrade", "rollback"):
+            after, older = state.successor(), older.successor()
+            after.mixed = Mixed(older, upgraded, stop)
+            if step.kind == "stop":
+                self._stop(after)
+            else:
+                self._change(after, step.node, step.kind)
+            return after
+        if step.kind == "tick":
+            after = self.new.take(state, step, choose)
+            after.mixed = Mixed(self.old.take(older, step, choose), upgraded, stop)
+            return after
+        machine, view = self._version(state, step.node)
+        if stop is not None and machine is self.old:
+            raise Impossible("the node is stopped")
+        if stop is not None and step.kind == "message" and step.name:
+            row, sent = (
+                (step.peer, step.node, *step.arguments),
+                view.events.get(("sent", step.name), ()),
+            )
+            if not self.spec.order(step.name) and all(e.step < stop for e in sent if e.row == row):
+                raise Impossible("the message was lost in the stop")
+        source = machine.take(view, step, choose)
+        other, target = (self.old, older) if machine is self.new else (self.new, state)
+        target = target.successor()
+        after, older = (source, target) if machine is self.new else (target, source)
+        after.mixed = Mixed(older, upgraded, stop)
+        if machine is self.old and step.handler is not None:
+            self._forget_ghosts(step, older, after)
+        self._share_ghosts(machine, source, other, target)
+        _share_events(machine.spec, source, other.spec, target)
+        self._show(after, step.node)
+        return after
+
+    def _forget_ghosts(self, step: Step, older: State, state: State) -> None:
+        """Unless the versions' handlers read the same, it is open whose ghost code an old node runs."""
+        assert step.handler is not None
+        role = self.role_of(state.instance, step.node).name.text
+        handlers = self.new.handlers.get((role, step.kind, step.name), [])
+        before, now = ([p.span.text for p in s.roles[role].procedures] for s in self.specs)
+        if before == now and step.handler.span.text in [one.span.text for one in handlers]:
+            return
+        uses = set[str]().union(*(self.new.uses[id(one)] for one in handlers))
+        uses |= self.old.uses[id(step.handler)] if handlers else set()
+        for spec, view in zip(self.specs, (older, state), strict=True):
+            for holder, name in ((SHARED, None), (step.node, role)):
+                for variable in _variables(spec, name):
+                    if variable.kind == "ghost" and f"assigns {variable.name.text}" in uses:
+                        view.put(holder, variable.name.text, _UNKNOWN)
+
+    def _share_ghosts(self, mine: Machine, source: State, other: Machine, target: State) -> None:
+        for variable in _variables(other.spec, None):
+            name, own = variable.name.text, named(_variables(mine.spec, None), variable.name.text)
+            if variable.kind == "ghost" and own is not None:
+                value = _carried(
+                    source.variables[SHARED][name], own, mine.spec, variable, other.spec
+                )
+                if source.previous is None and value != target.variables[SHARED][name]:
+                    value = _UNKNOWN  # the versions differ in its initial value
+                    source.put(SHARED, name, value)
+                target.put(SHARED, name, value)
+            elif variable.kind == "ghost" and mine is self.new:
+                target.put(SHARED, name, _UNKNOWN)
+
+    def _show(self, state: State, node: int) -> None:
+        """Update how the version that a node does not run sees it."""
+        older, role = state.mixed.older, self.role_of(state.instance, node)
+        if node in state.mixed.upgraded:
+            kept = {**state.instance.constants.get(node, {}), CLOCK: state.get(node, CLOCK)}
+            older.variables[node] = dict.fromkeys(older.variables[node], _UNKNOWN) | kept
+            return
+        try:
+            seen = self._migrated(state, node, "upgrade")
+        except (Undecided, Failed):
+            seen = dict.fromkeys(state.variables[node], _UNKNOWN) | {CLOCK: older.get(node, CLOCK)}
+        if not (role.never_crashes or role.stops):
+            volatile = [v.name.text for v in role.variables if v.kind == "volatile"]
+            volatile += [name for name in seen if name.startswith("timer ")]
+            volatile += [PHASE] if role.durable_state else [PHASE, STATE]
+            stored = self._stored(state, node, role) if self.mode != "stop" else {}
+            seen |= {name: stored.get(name, _UNKNOWN) for name in volatile}
+        state.variables[node] = seen
+
+    def _stored(self, state: State, node: int, role: tree.RoleDeclaration) -> dict[str, Value]:
+        """Return the values of an old node that the new version has under the same name."""
+        (old, new), values = self.specs, state.mixed.older.variables[node]
+        stored = {PHASE: values[PHASE]}
+        if named(role.states, values[STATE]) or not role.states:
+            stored[STATE] = values[STATE]
+        for variable in role.variables:
+            if own := named(old.roles[role.name.text].variables, variable.name.text):
+                stored[own.name.text] = _carried(values[own.name.text], own, old, variable, new)
+        return stored
+
+    def _migrated(self, state: State, node: int, kind: str) -> dict[str, Value]:
+        """Return a node's variables after its upgrade or rollback."""
+        pairs = [(self.old, state.mixed.older), (self.new, state)]
+        (mine, source), (other, target) = pairs if kind == "upgrade" else pairs[::-1]
+        before, role = (m.role_of(state.instance, node) for m in (mine, other))
+        pauses, values = role.never_crashes or role.stops, source.variables[node]
+        result = other.initial_values(role, node, target)
+        for variable in role.variables:
+            name, own = variable.name.text, named(before.variables, variable.name.text)
+            if own is None or (own.kind == "ghost") != (variable.kind == "ghost"):
+                if variable.kind == "ghost" and target.variables[node][name] is _UNKNOWN:
+                    result[name] = _UNKNOWN
+            elif pauses or "volatile" not in (own.kind, variable.kind):
+                result[name] = _carried(values[name], own, mine.spec, variable, other.spec)
+        if before.states and (pauses or (before.durable_state and role.durable_state)):
+            result[STATE] = values[STATE] if named(role.states, values[STATE]) else _UNKNOWN
+        for timer in role.timers if pauses else ():
+            name = f"timer {timer.name.text}"
+            if name in values:
+                types = [
+                    m.spec.event(role.name.text, "timeout", timer.name.text) for m in (mine, other)
+                ]
+                result[name] = values[name] if types[0] == types[1] else _UNKNOWN
+        restarts = not pauses and (role.name.text, "recover", "") in other.handlers
+        result[PHASE] = values[PHASE] if pauses else "down" if restarts else "up"
+        result[CLOCK] = values[CLOCK]
+        if (migration := self._migrations.get((kind, role.name.text))) is None:
+            return result
+        work = replace(target, variables={**target.variables, node: result}, previous=source)
+        _run(migration, work, node)
+        return work.variables[node]
+
+    def _change(self, state: State, node: int, kind: str) -> None:
+        older, upgraded, stop = state.mixed
+        if (node in upgraded) != (kind == "rollback") or (self.mode == "stop" and stop is None):
+            raise Impossible("the node cannot change its version now")
+        role, view = self.role_of(state.instance, node), self._version(state, node)[1]
+        if view.get(node, PHASE) not in (("up",) if role.stops else ("up", "down")):
+            raise Impossible("the node is not running")
+        values = self._migrated(state, node, kind)
+        if kind == "upgrade" and state.previous is not None:
+            # A step property compares with the values that the old node stores.
+            state.previous = replace(state.previous, variables=dict(state.previous.variables))
+            durable = {v.name.text for v in role.variables if v.kind != "volatile"}
+            for name, value in self._stored(state, node, role).items():
+                if name in durable and value is not _UNKNOWN:
+                    state.previous.put(node, name, value)
+        (state if kind == "upgrade" else older).variables[node] = values
+        state.mixed = Mixed(older, upgraded ^ {node}, stop)
+        self._show(state, node)
+
+    def _stop(self, state: State) -> None:
+        (older, upgraded, stop), (old, new) = state.mixed, self.specs
+        if stop is not None or self.mode != "stop":
+            raise Impossible("there is no further stop")
+        state.mixed = Mixed(older, upgraded, state.number)
+        for kind, name in list(state.events):
+            if kind in ("sent", "unclear") and name in old.declared and not old.order(name):
+                if old.named(name) != new.named(name):
+                    state.events["unclear", name] = ()
+        if (migration := self._migrations.get(("upgrade", None))) is not None:
+            previous, state.previous = state.previous, older
+            _run(migration, state, SHARED)
+            state.previous = previous
+
+
+def _run(migration: Run, state: State, holder: Holder) -> None:
+    try:
+        migration(Frame(state, holder, {}, Activation((), lambda _, __, options: options[0])))
+    except Disabled:
+        raise Impossible("an assumption of the migration is false") from None
+    except Undefined as error:
+        raise Failed(error.span) from None
+
+
+def _variables(spec: Spec, role: str | None) -> list[tree.VariableDeclaration]:
+    return list(spec.roles[role].variables if role else spec.all(tree.VariableDeclaration))
+
+
+def _carried(
+    value: Value,
+    own: tree.VariableDeclaration,
+    mine: Spec,
+    to: tree.VariableDeclaration,
+    other: Spec,
+) -> Value:
+    """Return the value of a variable in the other version, if it keeps one."""
+    source, target = mine.type(own.type), other.type(to.type)
+    initials = [one.initial and one.initial.span.text for one in (own, to)]
+    if isinstance(value, Undecided) or (target.kind == "map" and initials[0] != initials[1]):
+        return _UNKNOWN
+    try:
+        return convert(value, source, target, other) if converts(source, target) else _UNKNOWN
+    except Unconvertible:
+        return _UNKNOWN
+
+
+def _share_events(mine: Spec, source: State, other: Spec, target: State) -> None:
+    """Add the events of the last step to the other version's histories, and update its links."""
+
+    def converted(name: str, row: tuple[Value, ...]) -> tuple[Value, ...] | None:
+        if getattr(other.declared.get(name), "kind", None) != mine.declared[name].kind:
+            return None
+        try:
+            return (*row[:2], *convert(row[2:], mine.named(name), other.named(name), other))
+        except Unconvertible:
+            target.events["unclear", name] = ()
+            return None
+
+    for (kind, name), events in source.events.items():
+        for event in events if kind in ("sent", "requested", "output") else ():
+            if event.step == source.number and (row := converted(name, event.row)) is not None:
+                target.record(kind, name, row)
+    known = {copy.serial: copy for copy in target.pending}
+    for copy in source.pending:
+        if copy.serial not in known:
+            row = converted(copy.name, copy.row)
+            # A copy that the version cannot represent has no name, and is consumed on delivery.
+            known[copy.serial] = copy._replace(
+                name=copy.name if row else "", row=row or copy.row[:2]
+            )
+    target.pending = tuple(known[copy.serial] for copy in source.pending)
