@@ -133,10 +133,10 @@ def replay(machine: Machine, model: Model, execution: Reachable, violates: bool 
     """Take the steps of an execution. If it `violates` a safety claim, check that too."""
     try:
         reader = Reader(machine, model, execution.trace)
-        answer = _replay(reader, execution.name if violates else None, truncated=False)
-        if answer.status == "contradicted":
-            if _replay(reader, execution.name if violates else None, True).status != answer.status:
-                return Replayed("undecided", "it needs an ordered type to have a greatest value")
+        run = partial(_replay, reader, execution.name if violates else None)
+        answer = run(truncated=False)
+        if answer.status == "contradicted" and run(truncated=True).status != answer.status:
+            return Replayed("undecided", "it needs an ordered type to have a greatest value")
     except Undecided as reason:
         return Replayed("undecided", str(reason))
     except (LookupError, StopIteration) as error:

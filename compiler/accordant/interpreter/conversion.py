@@ -1,4 +1,4 @@
-"""Values of one version of a spec as values of another. Types and their parts correspond by name."""
+"""Values of one version as values of another. Types and their parts correspond by name."""
 
 from __future__ import annotations
 

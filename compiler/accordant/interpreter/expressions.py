@@ -189,7 +189,7 @@ def key_of(node: tree.IndexExpression, scope: Scope, container: Type) -> Code:
 
 
 def position(node: tree.IndexExpression, scope: Scope) -> Callable[[Value, Value], Value]:
-    """Return the function from a list and the value of this index to the position, if it has one."""
+    """Return the function from a list and the value of this index to the position."""
     from_end = _is_literal(node.indices[0], scope)
 
     def find(items: Value, index: Value) -> Value:

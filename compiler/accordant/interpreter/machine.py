@@ -48,6 +48,7 @@ class Step(NamedTuple):
     arguments: tuple[Value, ...] = ()
     peer: int | None = None
     handler: tree.Handler | None = None
+    old: bool = False  # in an upgrade, whether it is in the terms of the old version
 
 
 @dataclass(frozen=True, slots=True)

@@ -131,7 +131,7 @@ class Scope:
         given: Sequence[tree.Expression | None],
         kind: str = "call",
     ) -> list[Code]:
-        """Return a code for each field. In an `event`, a field that is left out matches anything."""
+        """Return a code for each field. In an `event`, one that is left out matches anything."""
         labels = [one.name.text for one in fields]
         types = [self.spec.type(one.type) for one in fields]
         keywords = {i: k for i, k in enumerate(map(keyword, given)) if k and k[0] in labels}

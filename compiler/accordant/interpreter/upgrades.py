@@ -117,14 +117,16 @@ class Upgrade(Machine):
         if self.mode == "stop" and mixed.stop is None:
             if random.random() < 0.15 * proposer.weight("upgrade"):
                 return Step("stop")
-        elif random.random() < (0.8 if mixed.stop else 0.1 * proposer.weight("upgrade")):
-            if node not in mixed.upgraded or self.mode == "rollback":
-                return Step("rollback" if node in mixed.upgraded else "upgrade", node)
+        elif (node not in mixed.upgraded or self.mode == "rollback") and random.random() < (
+            0.8 if mixed.stop else 0.1 * proposer.weight("upgrade")
+        ):
+            return Step("rollback" if node in mixed.upgraded else "upgrade", node)
         machine, view = self._version(state, node)
         step = proposer.step(machine, view)
         if step is None or step.node < 0:
             return step if machine is self.new or machine.spec.drift == self.spec.drift else None
-        return step if self._version(state, step.node)[0] is machine else None
+        is_its_own = self._version(state, step.node)[0] is machine
+        return step._replace(old=machine is self.old) if is_its_own else None
 
     # --- steps -------------------------------------------------------------------------
 
@@ -144,8 +146,8 @@ class Upgrade(Machine):
             after.mixed = Mixed(self.old.take(older, step, choose), upgraded, stop)
             return after
         machine, view = self._version(state, step.node)
-        if stop is not None and machine is self.old:
-            raise Impossible("the node is stopped")
+        if step.old != (machine is self.old) or (step.old and stop is not None):
+            raise Impossible("the node does not run that version")
         if stop is not None and step.kind == "message" and step.name:
             row, sent = (
                 (step.peer, step.node, *step.arguments),
@@ -166,7 +168,7 @@ class Upgrade(Machine):
         return after
 
     def _forget_ghosts(self, step: Step, older: State, state: State) -> None:
-        """Unless the versions' handlers read the same, it is open whose ghost code an old node runs."""
+        """It is open whose ghost code an old node runs, unless the handlers read the same."""
         assert step.handler is not None
         role = self.role_of(state.instance, step.node).name.text
         handlers = self.new.handlers.get((role, step.kind, step.name), [])
@@ -282,9 +284,8 @@ class Upgrade(Machine):
             raise Impossible("there is no further stop")
         state.mixed = Mixed(older, upgraded, state.number)
         for kind, name in list(state.events):
-            if kind in ("sent", "unclear") and name in old.declared and not old.order(name):
-                if old.named(name) != new.named(name):
-                    state.events["unclear", name] = ()
+            if kind == "sent" and not old.order(name) and old.named(name) != new.named(name):
+                state.events["unclear", name] = ()
         if (migration := self._migrations.get(("upgrade", None))) is not None:
             previous, state.previous = state.previous, older
             _run(migration, state, SHARED)
