@@ -377,8 +377,8 @@ def _reply(node: tree.Reply, scope: Scope) -> Effect:
 
 @effect.register
 def _broadcast(node: tree.Broadcast, scope: Scope) -> Effect:
-    role = node.role.text
-    return _sending(node.message, lambda f: f.state.instance.elements[role], role, scope)
+    receivers = tree.NameExpression(node.role, node.role.span)
+    return _send(tree.Send(node.message, receivers, node.span), scope)
 
 
 @effect.register

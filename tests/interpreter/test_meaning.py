@@ -1,0 +1,142 @@
+"""Small specs with a known verdict, on which the interpreter and the compiler must agree."""
+
+from __future__ import annotations
+
+import pytest
+from accordant.api.interpreted import interpret, replay, spec_of
+from accordant.diagnostics import Source
+from accordant.frontend import compile_source
+from accordant.interpreter import Machine, Spec, search
+from accordant.prove.options import VerifyOptions
+from accordant.prove.verify import verify
+from msgspec.structs import replace
+
+ONE = "request Go(x: int)\nrole N single:\n"
+TWO = "request Go\nrole N:\n"
+LINK = """request Go
+message M(k: int) {}
+role N single never crashes:
+    sent_: int
+    got: int
+    bad: bool
+    on request Go:
+        sent_ += 1
+        send M(sent_) to self
+    on M(k):
+        bad := bad or k != got + 1
+        got := k
+safety s: not N.bad
+"""
+LEASE = """clocks drift 1 percent
+request Go
+message Ask(at: int)
+message Grant(at: int)
+role S single never crashes:
+    free: int
+    on Ask(t) from c when now >= free:
+        free := now + 100
+        reply Grant(t)
+role C never crashes:
+    until: int
+    on request Go: send Ask(now) to S
+    on Grant(t): until := t + {}
+safety s: forall a, b: C: a.now < a.until and b.now < b.until implies a = b
+"""
+HOLDS = {
+    "fifo": LINK.format("fifo"),
+    "lease": LEASE.format(97),
+    "undefined": ONE + "    xs: list int\n    on request Go(x): xs += x\n"
+    "safety s: forall i: int: N.xs[i] != 0 implies 0 <= i < len(N.xs)",
+    "counter": "counter I\n" + ONE + "    i: I\n    on request Go(x): i := i - 1\n"
+    "safety s: N.i = zero",
+    "own request": ONE + "    on request Go(x): assert requested Go(x)\n",
+    "up in recover": ONE + "    on recover: assert self is up\n    on request Go(x): pass\n",
+    "constant index": "const L = 0 - 1\n" + ONE + "    xs: list int = [1]\n"
+    "    on request Go(x): pass\nsafety s: N.xs[L] = 1",
+    "sum": ONE + "    m: map int to int\n    durable t: int\n"
+    "    on request Go(x):\n        m[x] += 1\n        t += 1\n"
+    "safety s: sum(N.m[k] for k: int) <= N.t",
+}
+FAILS = {
+    "reordered": LINK.format("at most once"),
+    "duplicated": LINK.format(""),
+    "lease": LEASE.format(300),
+    "index": ONE + "    xs: list int = [1]\n    y: int\n    on request Go(x): y := xs[x]\n",
+    "index in a guard": ONE + "    xs: list int\n    on request Go(x) when xs[x] > 0: xs := []\n",
+    "assertion": ONE + "    on request Go(x): assert x != 17\n",
+    "crash": ONE + "    v: int\n    on request Go(x): v += 1\nsafety s: old(N.v) <= N.v",
+    "repeated": "output O\n" + TWO + "    on request Go: output O\n"
+    "safety s: not repeated(output O)",
+    "receiver listed twice": "message M\nrequest Go\nrole N single:\n    durable b: bool\n"
+    "    on request Go when not b:\n        b := true\n        send M to [self, self]\n"
+    "        send M to self\n    on M: pass\nsafety s: not repeated(sent M to N)",
+    "history": ONE + "    v: int\n    on request Go(x): v := x\nhistory was(k: int): N.v = k\n"
+    "safety s: was(3) implies N.v = 3",
+    "pick and ask": "ordered B owned by N\nask q: int\n" + TWO + "    b: B\n    v: int\n"
+    "    on request Go:\n        let a = ask q\n        pick c in B where c > b and c.owner = self\n"
+    "        b := c\n        v := a\nsafety s: forall n: N: n.v != 5",
+    "collections": "opaque V\nunion U: A(v: V), B\n"
+    "request Go(xs: list U, m: map V to int, s: set V, o: option (V, int))\nrole N single:\n"
+    "    b: bool\n    on request Go(xs, m, s, o):\n"
+    "        b := xs != [] and s != {} and m != {} and o is some\nsafety s: not N.b",
+    "constants": "const lead(k: int): N\nconst few: set N\nparameter p\n" + TWO + "    const c: int\n"
+    "    b: bool\n    on request Go: b := lead(c) = self and self in few and p > 0\n"
+    "safety s: forall n: N: not n.b",
+    "byzantine": "byzantine at most 1 of N\nmessage M(k: int)\n" + TWO + "    v: int\n"
+    "    on request Go: broadcast M(0) to N\n    on M(k): v := k\n"
+    "safety s: forall n: N: n is correct implies n.v = 0",
+}
+
+
+def source(text):
+    return Source("spec.accord", f"protocol P\n{text}\n")
+
+
+def verified(text):
+    compiled = compile_source(source(text))
+    return compiled, verify(compiled.model, VerifyOptions(search_seconds=10, vacuity=False))
+
+
+@pytest.mark.parametrize("name", HOLDS)
+def test_a_true_claim_is_decided(name):
+    found = search(Machine(Spec(source(HOLDS[name]))))
+    assert (found.violation, found.undecided) == (None, {})
+    assert found.steps > 100
+
+
+@pytest.mark.parametrize("name", FAILS)
+def test_a_false_claim_is_violated(name):
+    assert search(Machine(Spec(source(FAILS[name])))).violation is not None
+
+
+@pytest.mark.parametrize("name", sorted(HOLDS.keys() - {"fifo", "lease", "sum"}))
+def test_the_prover_agrees_on_a_true_claim(name):
+    assert verified(HOLDS[name])[1].status == "proved"
+
+
+@pytest.mark.parametrize("name", FAILS)
+def test_a_counterexample_is_confirmed(name):
+    result = interpret(*verified(FAILS[name]))
+    assert (result.disagreement, result.undecided) == (None, ())
+    assert result.replayed > 0
+
+
+def test_a_false_proof_is_a_disagreement():
+    compiled, report = verified(FAILS["crash"])
+    claimed = tuple(replace(r, status="proved", execution=None) for r in report.properties)
+    text = interpret(compiled, replace(report, properties=claimed)).disagreement
+    assert "s is proved, but fails" in text
+    assert "2. N#0: crash" in text
+
+
+def test_a_false_counterexample_is_contradicted():
+    _, report = verified(FAILS["crash"])
+    durable = compile_source(source(FAILS["crash"].replace("v: int", "durable v: int")))
+    answer = replay(Machine(spec_of(durable)), report.model, report.executions[0])
+    assert answer.status == "contradicted"
+
+
+def test_an_infinite_quantifier_is_undecided_and_no_violation():
+    text = "ordered T\n" + TWO + "    on request Go: pass\nsafety s: forall a: T: exists b: T: a < b"
+    found = search(Machine(Spec(source(text))))
+    assert (found.violation, list(found.undecided)) == (None, ["s"])
