@@ -50,7 +50,7 @@ HOLDS = {
     "counter": "counter I\n" + ONE + "    i: I\n    on request Go(x): i := i - 1\n"
     "safety s: N.i = zero",
     "own request": ONE + "    on request Go(x): assert requested Go(x)\n",
-    "up in recover": ONE + "    on recover: assert self is up\n    on request Go(x): pass\n",
+    "down in recover": ONE + "    on recover: assert self is down\n    on request Go(x): pass\n",
     "constant index": "const L = 0 - 1\n" + ONE + "    xs: list int = [1]\n"
     "    on request Go(x): pass\nsafety s: N.xs[L] = 1",
     "sum": ONE + "    m: map int to int\n    durable t: int\n"
@@ -79,7 +79,9 @@ FAILS = {
     "request Go(xs: list U, m: map V to int, s: set V, o: option (V, int))\nrole N single:\n"
     "    b: bool\n    on request Go(xs, m, s, o):\n"
     "        b := xs != [] and s != {} and m != {} and o is some\nsafety s: not N.b",
-    "constants": "const lead(k: int): N\nconst few: set N\nparameter p\n" + TWO + "    const c: int\n"
+    "constants": "const lead(k: int): N\nconst few: set N\nparameter p\n"
+    + TWO
+    + "    const c: int\n"
     "    b: bool\n    on request Go: b := lead(c) = self and self in few and p > 0\n"
     "safety s: forall n: N: not n.b",
     "byzantine": "byzantine at most 1 of N\nmessage M(k: int)\n" + TWO + "    v: int\n"
@@ -136,7 +138,14 @@ def test_a_false_counterexample_is_contradicted():
     assert answer.status == "contradicted"
 
 
+def test_an_index_in_an_assertion_is_no_disagreement():
+    text = ONE + "    xs: list int\n    on request Go(x): assert not (xs[x] = 3) or xs != []"
+    assert interpret(*verified(text)).disagreement is None
+
+
 def test_an_infinite_quantifier_is_undecided_and_no_violation():
-    text = "ordered T\n" + TWO + "    on request Go: pass\nsafety s: forall a: T: exists b: T: a < b"
+    text = (
+        "ordered T\n" + TWO + "    on request Go: pass\nsafety s: forall a: T: exists b: T: a < b"
+    )
     found = search(Machine(Spec(source(text))))
     assert (found.violation, list(found.undecided)) == (None, ["s"])

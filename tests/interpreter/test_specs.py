@@ -1,4 +1,4 @@
-"""Random executions of the bundled specs, and of specs and upgrades that were once proved wrongly."""
+"""Random executions of the bundled specs, and of those that were once proved wrongly."""
 
 from __future__ import annotations
 

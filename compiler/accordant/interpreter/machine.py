@@ -221,7 +221,7 @@ class Machine:
         elif step.kind == "crash":
             if self.role_of(state.instance, step.node).never_crashes:
                 raise Impossible("the role never crashes")
-            _enter(after, step.node, "up")
+            _require_phase(after, step.node, "up")
             self.crash(after, step.node)
         elif step.kind == "forge":
             if step.node not in state.instance.faulty:
@@ -234,6 +234,7 @@ class Machine:
                 self._ignore(after, step, choose)
             elif not self._handle(after, step, step.handler, choose):
                 raise Impossible("the handler is not enabled")
+            after.put(step.node, PHASE, "up")
         return after
 
     def crash(self, state: State, node: int) -> None:
@@ -253,7 +254,7 @@ class Machine:
         node = step.node
         if step.kind == "recover" and self.role_of(state.instance, node).stops:
             raise Impossible("the role stops")
-        _enter(state, node, {"start": "new", "recover": "down"}.get(step.kind, "up"))
+        _require_phase(state, node, {"start": "new", "recover": "down"}.get(step.kind, "up"))
         row = (step.peer, node, *step.arguments)
         if step.kind == "message" and step.name and not self.spec.order(step.name):
             if all(event.row != row for event in state.events.get(("sent", step.name), ())):
@@ -324,11 +325,9 @@ def _evaluate(formula: Run, state: State) -> bool:
     return bool(formula(Frame(state)))
 
 
-def _enter(state: State, node: int, phase: str) -> None:
-    """Require a node to be in a phase; it is up afterwards."""
+def _require_phase(state: State, node: int, phase: str) -> None:
     if state.get(node, PHASE) != phase:
         raise Impossible(f"the node is {state.get(node, PHASE)}")
-    state.put(node, PHASE, "up")
 
 
 def deliverable(state: State) -> Iterator[Value]:
