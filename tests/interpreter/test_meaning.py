@@ -73,7 +73,8 @@ FAILS = {
     "history": ONE + "    v: int\n    on request Go(x): v := x\nhistory was(k: int): N.v = k\n"
     "safety s: was(3) implies N.v = 3",
     "pick and ask": "ordered B owned by N\nask q: int\n" + TWO + "    b: B\n    v: int\n"
-    "    on request Go:\n        let a = ask q\n        pick c in B where c > b and c.owner = self\n"
+    "    on request Go:\n        let a = ask q\n        pick c in B where c > b"
+    " and c.owner = self\n"
     "        b := c\n        v := a\nsafety s: forall n: N: n.v != 5",
     "collections": "opaque V\nunion U: A(v: V), B\n"
     "request Go(xs: list U, m: map V to int, s: set V, o: option (V, int))\nrole N single:\n"

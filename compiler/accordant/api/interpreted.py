@@ -139,7 +139,7 @@ def replay(machine: Machine, model: Model, execution: Reachable, violates: bool 
             return Replayed("undecided", "it needs an ordered type to have a greatest value")
     except Undecided as reason:
         return Replayed("undecided", str(reason))
-    except (LookupError, StopIteration) as error:
+    except (LookupError, StopIteration, ValueError) as error:
         return Replayed("undecided", f"the execution has no value for {error}")
     return answer
 

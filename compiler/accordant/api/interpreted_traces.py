@@ -85,7 +85,7 @@ class Reader:
         value, sort = next(columns)
         declared = self.sorts.get(sort)
         if type_.kind == "union":
-            number = type_.case(value) if type_.name else int(value)
+            number = [c.name for c in type_.parts].index(value) if type_.name else int(value)
             cases = [self._flat(columns, case) for case in type_.parts]
             return (number, *cases[number])
         if isinstance(declared, sorts.SetSort | sorts.QuorumSort):

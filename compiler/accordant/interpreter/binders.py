@@ -18,6 +18,7 @@ from accordant.interpreter.values import (
     BOOL,
     INT,
     Map,
+    Split,
     Type,
     Undecided,
     Value,
@@ -236,7 +237,7 @@ def local(frame: Frame, name: str) -> Value:
     """Read a local name."""
     value = frame.names[name]
     if type(value) is unknowns.Unread:
-        raise unknowns.Split(value, value.parts())
+        raise Split(value, value.parts())
     return value
 
 

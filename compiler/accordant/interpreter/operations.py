@@ -103,7 +103,7 @@ class Claim:
         return self._orders(state, self.initial(state), wanted, set())
 
     def _orders(
-        self, state: State, variables: dict[str, Value], rest: list[Operation], seen: set[object]
+        self, state: State, variables: dict[str, Value], rest: list[Operation], seen: set[Row]
     ) -> bool:
         """Whether the object can answer the `rest` in an order that respects real time."""
         first_answer = min((operation.answered for operation in rest), default=inf)

@@ -32,7 +32,8 @@ from accordant.syntax import tree
 def literals(specs: Sequence[Spec]) -> list[int]:
     """Return the integers that the specs mention."""
     parts = [[s.tree, *s.declared.values()] for s in specs]
-    found = {n.value for kind in (tree.IntLiteral, tree.LiteralPattern) for n in walk(parts, kind)}
+    found = {literal.value for literal in walk(parts, tree.IntLiteral)}
+    found |= {pattern.value for pattern in walk(parts, tree.LiteralPattern)}
     return sorted({int(number) for number in found} | {0, 1})
 
 

@@ -175,7 +175,7 @@ class Spec:
 
     def ends(self, message: str) -> tuple[Type, Type]:
         """Return the first role that sends a message, and the first that handles it."""
-        sending = (tree.Send, tree.Reply, tree.Broadcast)
+        sending: tuple[Any, ...] = (tree.Send, tree.Reply, tree.Broadcast)
         senders, receivers = [], []
         for name, role in self.roles.items():
             if any(s.message.name.text == message for k in sending for s in walk(role, k)):

@@ -331,7 +331,7 @@ def _assert(node: tree.Assert, scope: Scope) -> Effect:
 
 @effect.register
 def _linearize(node: tree.Linearize, scope: Scope) -> Effect:
-    operation = node.operation and _as_formula(scope).value(node.operation)
+    operation = _as_formula(scope).value(node.operation) if node.operation else None
     return lambda f: operations.mark(scope.spec, f, operation), {}
 
 
