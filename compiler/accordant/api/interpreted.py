@@ -139,7 +139,7 @@ def replay(machine: Machine, model: Model, execution: Reachable, violates: bool 
             return Replayed("undecided", "it needs an ordered type to have a greatest value")
     except Undecided as reason:
         return Replayed("undecided", str(reason))
-    except (LookupError, StopIteration) as error:
+    except (LookupError, StopIteration, ValueError) as error:
         return Replayed("undecided", f"the execution has no value for {error}")
     return answer
 
@@ -172,6 +172,9 @@ def _replay(reader: Reader, name: str | None, truncated: bool) -> Replayed:
                 if not (after := [o for o in outcomes if isinstance(o, State)]):
                     return contradicted(f"step {len(steps)} is impossible: {outcomes[0]}")
                 states = after
+        if asserts and str(name).startswith("index in range"):
+            # The compiler also asks that of a handler's formulas; here they are merely false.
+            raise Undecided("no index in the handler's code is out of range")
         if asserts:
             return contradicted("no assertion fails in its last step")
         if claim is not None:
