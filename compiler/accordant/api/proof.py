@@ -48,6 +48,12 @@ def prove_all(
     """Verify specs. With `only`, those that have none of the names are left out."""
     compiled = [compile_within(path, settings.timeout) for path in paths]
     _check_names(settings.only, compiled)
+    handlers = {action.name for one in compiled for action in one.model.actions}
+    if settings.check and (chosen := sorted(handlers.intersection(settings.only))):
+        raise UsageError(
+            f"--check needs whole proofs, but --only selects the handler `{chosen[0]}`; "
+            "select claims instead"
+        )
     results, models = [], [one.model for one in compiled]
     with worker_pool(settings.workers) as pool:
         for one in compiled:
@@ -55,7 +61,12 @@ def prove_all(
             if settings.only and not {*settings.only} & {*names_of(one.model)}:
                 continue
             report, text = _streamed(one, sized_for(one.model, settings, models), pool, call)
-            results.append(call.report(result_of(one, report, text)))
+            result = result_of(one, report, text)
+            if settings.rechecks:
+                from accordant.api.rechecks import with_checks
+
+                result = with_checks(result, one, report, None, settings, call)
+            results.append(call.report(result))
             if _is_settled(report):
                 stored.store(result_of(one, _as_cached(report)))
             if settings.save_executions is not None:

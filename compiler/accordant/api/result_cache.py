@@ -34,7 +34,9 @@ class ResultCache:
 
     def __init__(self, settings: Settings, paths: Iterable[Path]) -> None:
         self._settings = settings
-        bypassed = settings.only or settings.save_executions or settings.profile
+        bypassed = (
+            settings.only or settings.save_executions or settings.profile or settings.rechecks
+        )
         modules = any(path.suffix == ".py" for path in settings.previous)
         usable = settings.cache is not False and not bypassed and not modules
         self._contents = {path: _content(path) for path in paths if usable}

@@ -145,6 +145,10 @@ def _verify(plan: Plan, settings: Settings, stored: ResultCache, call: Call) -> 
         )
     result = upgrade_result(checked, settings.details, own)
     call.warn(Warnings.of([w for w in checked.all_warnings if w not in warnings]))
+    if settings.rechecks:
+        from accordant.api.rechecks import with_checks
+
+        result = with_checks(result, plan.new, checked.new, checked, settings, call)
     call.report(result)
     decided = checked.old and all(checked.verdict(mode)[0] != "unknown" for mode in MODES)
     if decided and _is_settled(checked.new) and not plan.has_modules:

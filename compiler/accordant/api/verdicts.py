@@ -43,6 +43,8 @@ class Settings:
     previous: tuple[Path, ...] = ()
     mode: Mode | None = None
     details: bool = False
+    check: bool = False
+    certificate: Path | None = None
 
     def __post_init__(self) -> None:
         calls.check_amounts(timeout=self.timeout)
@@ -50,10 +52,16 @@ class Settings:
         calls.check_integers(1, liveness_states=self.liveness_states)
         calls.check_integers(None, seed=self.seed)
         calls.check_flags(infer=self.infer, profile=self.profile, details=self.details)
+        calls.check_flags(check=self.check)
         calls.check_limits(search=self.search, infer_time=self.infer_time)
         calls.processes(self.jobs)
         if self.mode is not None:
             calls.check_choice("mode", self.mode, *MODES)
+
+    @property
+    def rechecks(self) -> bool:
+        """Whether the proof checker runs."""
+        return self.check or self.certificate is not None
 
 
 def size_of(given: Mapping[str, int] | str | None) -> tuple[tuple[str, int], ...]:

@@ -35,6 +35,8 @@ def verify(
     profile: bool = False,
     details: bool = False,
     save_executions: PathLike | None = None,
+    check: bool = False,
+    certificate: PathLike | None = None,
     jobs: int | None = None,
     workers: str | None = None,
     cache: bool | PathLike = True,
@@ -45,7 +47,8 @@ def verify(
     `spec` is a path or a bundled name. The options are those of `accordant verify`; times are in
     seconds. `previous` is `--from`: the versions to upgrade from, oldest first. A refuted claim is
     a result. Raises `SpecError` for errors in the spec, `UsageError` for an invalid option, and
-    `OutOfTime` if the spec is not even compiled within `timeout`.
+    `OutOfTime` if the spec is not even compiled within `timeout`. With `check` or `certificate`,
+    raises `InternalError` if the proof checker or the interpreter contradicts a verdict.
     """
     names = tuple(only) if isinstance(only, Iterable) and not isinstance(only, str) else (only,)
     if not all(isinstance(name, str) for name in names):
@@ -69,6 +72,8 @@ def verify(
         cache=cache,
         previous=previous_of(previous),
         mode=mode,
+        check=check,
+        certificate=None if certificate is None else calls.path_of("certificate", certificate),
     )
     (result,) = verify_all([calls.path_of("spec", spec, library.spec)], settings, progress)
     return result
@@ -82,7 +87,13 @@ def verify_all(
         raise UsageError("--mode cannot be combined with --only")
     if settings.previous and (settings.only or settings.profile):
         raise UsageError("--from cannot be combined with --only or --profile")
+    if settings.certificate is not None and (settings.only or len(paths) > 1):
+        raise UsageError("--certificate is for one whole spec: name one, without --only")
     with calls.calling(progress, settings.cache) as call:
+        if settings.certificate is not None:
+            from accordant.api.certificates import check_writable
+
+            check_writable(settings.certificate)
         stored = ResultCache(settings, paths)
         results = [result for path in paths if (result := stored.find(path)) is not None]
         if len(results) < len(paths) and checks_upgrade(settings, paths):

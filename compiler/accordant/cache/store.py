@@ -81,6 +81,11 @@ class Store:
     def __init__(self, directory: Path | None = None) -> None:
         self.directory = default_directory() if directory is None else directory
 
+    @property
+    def confirmed(self) -> Path:
+        """The file in which the proof checker lists the digests of unsatisfiable scripts."""
+        return self.directory / "confirmed"
+
     def path(self, kind: Kind, key: str) -> Path:
         """Return the file of an entry; the key may be any text."""
         digits = sha256(key.encode("utf-8", "surrogatepass")).hexdigest()
@@ -140,6 +145,11 @@ class Store:
                     with suppress(OSError):
                         status = path.stat()
                         yield Entry(status.st_mtime, _blocks(status.st_size) * _BLOCK, kind, path)
+        with suppress(OSError), self.confirmed.open("rb") as file:
+            if re.fullmatch(rb"[0-9a-f]{64}\s+", file.readline(80)):  # else it is the user's
+                status = self.confirmed.stat()
+                size = _blocks(status.st_size) * _BLOCK
+                yield Entry(status.st_mtime, size, "proofs", self.confirmed)
 
     def trim(self, size: int) -> None:
         """Delete the least recently used entries until `size` bytes are left at most.

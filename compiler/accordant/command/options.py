@@ -108,6 +108,10 @@ def _verify_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.flag(
         "--details", "if the proof fails, print all verdicts and whole states, not a summary"
     )
+    parser.flag(
+        "--check", "check the verdicts again, with the independent proof checker and interpreter"
+    )
+    parser.file("--certificate", "check the proof, and write its certificate for `check-proof`")
     add_inference(parser)
     parser.integer("--seed", "the solver's random seed (default 0)", 0)
     parser.flag("--json", "print the report as JSON")

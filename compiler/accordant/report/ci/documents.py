@@ -31,6 +31,7 @@ RULES: Mapping[str, str] = {
     "claims": "A spec has a claim to check.",
     "module": "A generated module is up to date.",
     "validation": "Generated code takes only the steps of its model.",
+    "proof_check": "The proof checker and the interpreter confirm the verdicts.",
     "invariants": "The inferred invariants prove the safety properties.",
     "exploration": "Instances are explored completely.",
     "conformance": "Every step of the code conforms to the model.",

@@ -1,0 +1,109 @@
+"""The results of the proof checker and of the interpreter as text, from their JSON."""
+
+from __future__ import annotations
+
+import re
+import textwrap
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final, TypeAlias
+
+from accordant.report.text.plurals import plural
+
+Data: TypeAlias = Mapping[str, Any]
+
+_SHOWN: Final = 5
+_STATEMENT: Final = re.compile(r"(?m)^Proof checked: .*\n(?:  .*\n)*(?=Validated: )")
+
+
+def lines(check: Data) -> Iterator[str]:
+    """Yield the lines for the `check` object of a report."""
+    yield f"proof checker: {count(check['checker'])}"
+    yield from entries(check["checker"], "undecided")
+    if (run := check["interpreter"]) is not None:
+        yield f"interpreter: {interpreted(run)}"
+        yield from _cut([f"  undecided: {u['name']}: {u['reason']}" for u in run["undecided"]])
+    if (file := check.get("certificate")) is not None:
+        how = "written" if file["written"] else f"not written: {file['reason']}"
+        yield f"certificate: {file['file']} {how}"
+
+
+def count(checker: Data) -> str:
+    """Return how many obligations are confirmed, and by which solver."""
+    if not checker["obligations"]:
+        return "no proof to check"
+    total, solver = plural(checker["obligations"], "obligation"), checker["solver"]
+    return f"{checker['confirmed']} of {total} confirmed by {solver} {checker['solver_version']}"
+
+
+def interpreted(run: Data) -> str:
+    """Return what the interpreter did."""
+    done = []
+    if run["executions"]:
+        executions = plural(run["executions"], "random execution")
+        done.append(f"no violation in {executions} ({plural(run['steps'], 'step')})")
+    if run["replayed"]:
+        done.append(f"{plural(run['replayed'], 'execution')} of the report replayed")
+    return "; ".join(done) or "no execution was run"
+
+
+def title(entry: Data) -> str:
+    """Return the name of an obligation, with the mode if it is one of an upgrade."""
+    return str(entry["name"]) if entry["part"] == "spec" else f"{entry['part']}: {entry['name']}"
+
+
+def entries(checker: Data, status: str, *, cut: bool = True) -> list[str]:
+    """Return a line for each obligation of a status."""
+    found = [f"  {status}: {title(entry)}: {entry['reason']}" for entry in checker[status]]
+    return _cut(found) if cut else found
+
+
+def _cut(found: Sequence[str]) -> list[str]:
+    rest = len(found) - _SHOWN
+    return [*found[:_SHOWN], f"  and {rest} more; --json lists all"] if rest > 1 else [*found]
+
+
+def doubt(check: Data) -> str:
+    """Return why a run that would otherwise pass does not; empty if it does."""
+    if undecided := check["checker"]["undecided"]:
+        return f"the proof checker has not confirmed {plural(len(undecided), 'obligation')}"
+    file = check["certificate"]
+    return "" if file is None or file["written"] else "no certificate was written"
+
+
+def rejection(checker: Data) -> str:
+    """Return which of the prover's obligations the checker rejects."""
+    rejected = entries(checker, "rejected", cut=False)
+    total, solver = plural(len(rejected), "obligation"), checker["solver"]
+    return "\n".join([f"the proof checker ({solver}) rejects {total}", *rejected[: 4 * _SHOWN]])
+
+
+def contradicted(path: str, reason: str) -> str:
+    """Return the message of the internal error for a verdict that a check contradicts."""
+    return f"{path}: {reason.rstrip()}\nThe verdict on {path} must not be believed."
+
+
+def statement(checker: Data) -> str:
+    """Return the lines of a module's header."""
+    total, solver = plural(checker["obligations"], "obligation"), checker["solver"]
+    names = [title(entry) for entry in checker["undecided"]]
+    if not checker["obligations"]:
+        text = "there is no proof to check."
+    elif not names:
+        text = (
+            f"yes. The proof checker has confirmed {checker['confirmed']} of {total} with {solver}."
+        )
+    else:
+        more = f"; and {len(names) - _SHOWN} more" if names[_SHOWN:] else ""
+        text = (
+            f"{'in part' if checker['confirmed'] else 'NO'}. The proof checker has confirmed "
+            f"{checker['confirmed']} of {total} with {solver}. "
+            f"Undecided: {'; '.join(names[:_SHOWN])}{more}."
+        )
+    text = re.sub(r'["\\]', "'", text)  # it goes into a docstring
+    return textwrap.fill(f"Proof checked: {text}", 100, subsequent_indent="  ") + "\n"
+
+
+def statement_in(module: str) -> str:
+    """Return the `statement` in the text of a module; empty if it has none."""
+    found = _STATEMENT.search(module)
+    return "" if found is None or re.search(r'["\\]', found[0]) else found[0]
