@@ -3,6 +3,7 @@ from accordant_runtime.load import LoadError
 
 from accordant.api.build import BuildResult, build
 from accordant.api.check_log import LogResult, check_log
+from accordant.api.check_proof import Obligation, ProofResult, check_proof
 from accordant.api.check_trace import TraceResult, check_trace
 from accordant.api.explore import ExploreResult, Instance, explore
 from accordant.api.infer import InferResult, infer
@@ -33,8 +34,10 @@ __all__ = [
     "InternalError",
     "LoadError",
     "LogResult",
+    "Obligation",
     "OutOfTime",
     "Progress",
+    "ProofResult",
     "Result",
     "SimulateResult",
     "SpecError",
@@ -44,6 +47,7 @@ __all__ = [
     "VerifyResult",
     "build",
     "check_log",
+    "check_proof",
     "check_trace",
     "compile_file",
     "explore",

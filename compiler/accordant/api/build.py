@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from accordant import library
 from accordant.api import calls
@@ -29,14 +29,18 @@ from accordant.errors import InternalError
 from accordant.frontend import Compiled, compile_within
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.report.ci.outcome import Outcome
+from accordant.report.ci.rechecks import of_check
 from accordant.report.ci.validation import of_build
 from accordant.report.json.validation import validation_data
+from accordant.report.text import rechecks
 from accordant.report.text import validation as wording
 from accordant.translation.result import Check
 from accordant.verdict import Report, Status
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import Crew
+
+    from accordant.api.upgrades import Checked
 
 _Status: TypeAlias = Literal["written", "current", "stale", "unknown"]
 
@@ -104,7 +108,7 @@ def build(
     recorded in the module.
     Raises `SpecError` if the spec has errors or is not proved, or if the module would replace a
     file that Accordant did not generate. Raises `InternalError` if the code differs from the
-    model.
+    model, or if the proof checker or the interpreter contradicts the proof.
     """
     calls.check_flags(unproved=unproved, check=check)
     settings = Settings(
@@ -139,7 +143,7 @@ def build_all(
         proofs = {} if unproved else _proofs(targets, plans, settings, call)
         refused = {path: proof.refusal for path, proof in proofs.items() if proof.refusal}
         modules = {
-            target: _validated(one, target, proofs[target], settings, call)
+            target: _checked(one, target, proofs[target], settings, call, compare=check)
             if target in proofs
             else _Module(
                 _text(one, target, _unproved(plans[target]), wording.UNPROVED), Validated(())
@@ -182,6 +186,9 @@ def _result(
         status, text = "written", f"{path}: written{'' if proved else ', not proved'}\n"
         text += "".join(f"  {summary(entry)}\n" for entry in (proof.upgrades if proof else ()))
         text += "".join(f"  note: {limit}\n" for limit in (proof.limits if proof else ()))
+        if module.check is not None:
+            text += "".join(f"  {line}\n" for line in rechecks.lines(module.check))
+            outcomes += of_check(module.check, spec, "warning")
         text += wording.of_build(checks, str(path), late) if proved else ""
         text += "".join(f"{spec}:{note['line']}: note: {note['message']}\n" for note in notes)
         text += "".join(_RENAMED.format(spec, **name) for name in names)
@@ -205,7 +212,12 @@ def _result(
         outcomes.append(Outcome(spec, "module", f"{path}: {name}", "unknown", message))
     data = {"file": spec, "protocol": one.model.name, "status": status, "module": str(path)}
     validation = validation_data(checks, late) if proved else None
-    more = {"notes": notes, "open": list(undecided), "validation": validation}
+    more = {
+        "notes": notes,
+        "open": list(undecided),
+        "validation": validation,
+        "check": module.check,
+    }
     return BuildResult(
         protocol=one.model.name,
         file=Path(spec),
@@ -293,23 +305,50 @@ class _Proof:
     upgrades: tuple[Previous, ...] = ()
     refusal: Diagnostic | None = None
     limits: tuple[str, ...] = ()
+    upgrade: Checked | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class _Module:
-    """The text of a module and its validation. With a `difference`, it must not be written."""
+    """The text of a module and its validation. With a `difference`, it must not be written.
+
+    `check` has the results of the proof checker and the interpreter, as in the JSON report.
+    """
 
     text: str
     validation: Validated
     difference: str = ""
+    check: Mapping[str, Any] | None = None
+
+
+def _checked(
+    one: Compiled, target: Path, proof: _Proof, settings: Settings, call: Call, *, compare: bool
+) -> _Module:
+    """Check a proof independently, and make its module.
+
+    To `compare` is to get the same answer with any solver: the statement on the proof check is
+    then taken from the existing module.
+    """
+    call.begin(one.model.name)
+    if compare:
+        stated = rechecks.statement_in(_read(target) or "")
+        return _validated(one, target, proof, settings, call, stated)
+    from accordant.api.rechecks import Contradicted, recheck
+
+    assert proof.report is not None
+    try:
+        found = recheck(one, proof.report, proof.upgrade, replace(settings, check=True), call).data
+    except Contradicted as error:
+        return _Module("", Validated(()), f"{error} {target} is not written.")
+    module = _validated(one, target, proof, settings, call, rechecks.statement(found["checker"]))
+    return replace(module, check=found)
 
 
 def _validated(
-    one: Compiled, target: Path, proof: _Proof, settings: Settings, call: Call
+    one: Compiled, target: Path, proof: _Proof, settings: Settings, call: Call, stated: str
 ) -> _Module:
-    """Emit and validate a module. If a part is not validated, only the header then changes."""
+    """Emit and validate a module. Only its header then changes, which gets the `stated` lines."""
     text = _text(one, target, proof, wording.statement(()))
-    call.begin(one.model.name)
     try:
         found = validated(text, one, settings.timeout, settings.cache is not False, call)
     except Exception as error:  # a bug in the validator must not withhold a proved module
@@ -317,12 +356,11 @@ def _validated(
             raise
         reason = f"internal error in the validator: {InternalError.of(error)}"
         found = Validated((Check("", "all parts", "undecided", reason),))
-    if found.status == "validated":
-        return _Module(text, found)
     if found.status == "differs":  # lines are those of the module that the user can get
         final = _text(one, target, _Proof(None, proof.upgrades), wording.UNPROVED)
     else:
-        final = _text(one, target, proof, wording.statement(found.checks, found.out_of_time))
+        late = found.out_of_time and found.status != "validated"
+        final = _text(one, target, proof, stated + wording.statement(found.checks, late))
     found = found.shifted(final.count("\n") - text.count("\n"))
     wrong = wording.miscompiled(found.checks, str(target)) if found.status == "differs" else ""
     return _Module(final, found, wrong)
@@ -394,7 +432,7 @@ def _upgrade(plan: Plan, settings: Settings, pool: Crew | None, call: Call) -> _
     rolling = checked.proves("rolling")
     entry = recorded(plan, "rolling" if rolling else "stop", rollback=checked.proves("rollback"))
     notes = (n for one in checked.attempts.values() if one.proved for n in limits(one.composed))
-    return _Proof(checked.new, (entry,), limits=tuple(dict.fromkeys(notes)))
+    return _Proof(checked.new, (entry,), limits=tuple(dict.fromkeys(notes)), upgrade=checked)
 
 
 def _refusal(one: Compiled) -> Diagnostic:

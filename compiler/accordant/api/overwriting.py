@@ -15,6 +15,9 @@ SCHEDULE = re.compile(rb'\A\{\s*"protocol": "\w+",\s*"spec_sha256": ')
 CERTIFICATE = re.compile(rb'\A\s*\{\s*"format":\s*"accordant-certificate"')
 """How every certificate begins."""
 
+SCRIPT = re.compile(rb"\A; Accordant obligation")
+"""How every script of `check-proof --smtlib` begins."""
+
 
 def may_write(path: Path, signature: re.Pattern[bytes]) -> bool:
     """Whether nothing is at `path`, or a file that Accordant generated.

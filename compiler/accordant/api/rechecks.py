@@ -32,6 +32,10 @@ if TYPE_CHECKING:
     from accordant.api.upgrades import Checked as Upgrade
 
 
+class Contradicted(InternalError):
+    """The proof checker or the interpreter contradicts a verdict."""
+
+
 @dataclass(frozen=True, slots=True)
 class Rechecked:
     """The certificate of what is proved, and `data`, the `check` object of a JSON report."""
@@ -46,7 +50,7 @@ def recheck(
 ) -> Rechecked:
     """Run the proof checker, and with `settings.check` the interpreter.
 
-    Raises `InternalError` if either contradicts a verdict.
+    Raises `Contradicted`.
     """
     path, interpreted = one.source.path, None
     with interruptible(give_up=None):
@@ -54,16 +58,16 @@ def recheck(
             certificate, checked = _certify(one, report, upgrade, settings, call)
         except Refused as error:
             reason = f"the proof checker refuses the prover's certificate: {error}"
-            raise InternalError(wording.contradicted(path, reason)) from error
+            raise Contradicted(wording.contradicted(path, reason)) from error
         data = checker_data(checked)
         if data["rejected"]:
-            raise InternalError(wording.contradicted(path, wording.rejection(data)))
+            raise Contradicted(wording.contradicted(path, wording.rejection(data)))
         if settings.check:
             call.advance(0, 1, "running the interpreter")
             interpreted = interpret(one, report)
             interpreted += Interpreted() if upgrade is None else interpret_upgrade(upgrade)
             if interpreted.disagreement is not None:
-                raise InternalError(wording.contradicted(path, interpreted.disagreement))
+                raise Contradicted(wording.contradicted(path, interpreted.disagreement))
     both = {"checker": data, "interpreter": interpreted and _interpreter_data(interpreted)}
     return Rechecked(certificate, checked, both)
 

@@ -20,11 +20,11 @@ UNFINISHED: Final = "unfinished"
 
 EXIT_CODES: Final[Mapping[str, int]] = {
     **dict.fromkeys(("refuted", "vacuous", "unreachable handler", "not inductive"), 1),
-    **dict.fromkeys(("violation", "deviates", "differs", "stale"), 1),
-    **dict.fromkeys(("unknown", UNFINISHED), 3),
+    **dict.fromkeys(("violation", "deviates", "differs", "stale", "rejected"), 1),
+    **dict.fromkeys(("unknown", "undecided", UNFINISHED), 3),
     **dict.fromkeys(("nothing claimed", "nothing checked"), 4),
     **dict.fromkeys(("safe after a full stop", "safe to roll"), 0),
-    **dict.fromkeys(("kept", "as expected", "proved", "holds"), 0),
+    **dict.fromkeys(("kept", "as expected", "proved", "holds", "confirmed"), 0),
     **dict.fromkeys(("no violation", "conforms", "validated", "written", "current"), 0),
 }
 """The exit code of each status, the worst first."""

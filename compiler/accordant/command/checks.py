@@ -58,6 +58,22 @@ def validate(options: Namespace) -> int:
     return shown.exit_code
 
 
+def check_proof(options: Namespace) -> int:
+    """Run `accordant check-proof`."""
+    with output(options, "check-proof") as shown, interruptible():
+        return accordant.check_proof(
+            options.file,
+            spec=options.spec,
+            previous=options.previous,
+            mode=options.mode,
+            smtlib=options.smtlib,
+            timeout=options.timeout,
+            jobs=options.jobs,
+            cache=not options.no_cache and (options.cache or True),
+            progress=shown,
+        ).exit_code
+
+
 def infer(options: Namespace) -> int:
     """Run `accordant infer`."""
     with output(options, "infer") as shown, interruptible():

@@ -55,6 +55,7 @@ def command_line() -> argparse.ArgumentParser:
     commands = parser.add_subparsers(required=True, metavar="COMMAND", parser_class=Parser)
     _init_options(commands)
     _verify_options(commands)
+    _check_proof_options(commands)
     add_infer(commands, lazily("checks", "infer"))
     _explore_options(commands)
     _step_options(commands)
@@ -121,6 +122,32 @@ def _verify_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     add_publishing(parser)
     parser.set_defaults(run=lazily("checks", "verify"))
+
+
+def _check_proof_options(commands: argparse._SubParsersAction[Parser]) -> None:
+    parser = commands.add_parser(
+        "check-proof",
+        help="check a proof certificate with the independent proof checker",
+        description=(
+            "Check a certificate from `verify --certificate`, with cvc5 if it is installed and "
+            "otherwise with Z3. Exit code 0: all obligations are confirmed; 1: one is rejected; "
+            "2: invalid input; 3: one is undecided; 4: the spec has no obligations."
+        ),
+    )
+    parser.add_argument("file", type=Path, metavar="FILE")
+    parser.add_argument("--spec", type=library.spec, required=True, metavar="SPEC")
+    _upgrade_options(
+        parser,
+        "check the upgrade from this version",
+        "require this kind of upgrade (default: any)",
+    )
+    parser.directory("--smtlib", "write an SMT-LIB script for each obligation")
+    parser.seconds("--timeout", "time limit (default 300)", 300.0)
+    _jobs_option(parser, "number of solver processes")
+    _caching_options(parser)
+    parser.flag("--json", "print the result as JSON")
+    add_publishing(parser)
+    parser.set_defaults(run=lazily("checks", "check_proof"))
 
 
 def _explore_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -201,6 +228,10 @@ def _proof_options(parser: Parser) -> None:
     )
     _jobs_option(parser, "number of solver processes")
     workers_option(parser, "obligations")
+    _caching_options(parser)
+
+
+def _caching_options(parser: Parser) -> None:
     parser.flag("--no-cache", "do not read or write the cache")
     parser.directory(
         "--cache", "the cache directory (default: ACCORDANT_CACHE, or the user's cache directory)"
@@ -216,7 +247,8 @@ def _build_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "build",
         help="verify specs and generate their Python modules",
         description=(
-            "Verify each spec, generate its Python module, and validate that against the model. "
+            "Verify each spec, check the proof independently, generate its Python module, and "
+            "validate that against the model. "
             "Unproved specs are refused. If only a model-checked claim is undecided, the module is "
             "written, its header names the claim, and the exit code is 3."
         ),

@@ -89,6 +89,7 @@ class Publisher:
         inputs = {path.resolve() for path in self._inputs}
         page = getattr(options, "report", None)
         seen: dict[Path, str] = {} if page is None else {page.resolve(): "report"}
+        seen |= {path.resolve(): "certificate" for path in _paths(options, "certificate")}
         for name, path in self._files.items():
             place = path.resolve()
             if place in inputs or path.suffix == ".accord":

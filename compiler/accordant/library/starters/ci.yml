@@ -11,7 +11,7 @@ jobs:
       - uses: actions/setup-python@v7
         with:
           python-version: "3.12"
-      - run: pip install -r requirements.txt
-      - run: accordant verify $name.accord
+      - run: pip install -r requirements.txt "cvc5>=1.3"
+      - run: accordant verify --check $name.accord
       - run: accordant build --check $name.accord
       - run: pytest
