@@ -70,7 +70,11 @@ MAY_IMPORT = {
 
 LIBRARIES = {
     "lark": ("accordant.syntax",),
-    "z3": ("accordant.modelcheck", "accordant.prove", "accordant.translation"),
+    "z3": (
+        *("accordant.modelcheck", "accordant.prove", "accordant.translation"),
+        *("accordant.proofcheck", "accordant.certify"),
+    ),
+    "cvc5": ("accordant.proofcheck",),
     "pysat": ("accordant.modelcheck", "accordant.prove", "accordant.inference"),
     "cryptography": ("accordant_runtime.host",),
     "redis": ("accordant_runtime.cluster",),
@@ -145,6 +149,33 @@ def test_no_modules_import_each_other() -> None:
         TopologicalSorter(needs).prepare()
     except CycleError as circle:
         pytest.fail(" -> ".join(reversed(circle.args[1])))
+
+
+def reachable(package: str) -> set[str]:
+    """Return the modules that a package imports, directly or not, also inside functions."""
+    found = {name for name in NAMES if within(name, package)}
+    pending = list(found)
+    while pending:
+        name = pending.pop()
+        needed = {name.rpartition(".")[0], *(module(one) for _, one in imports(NAMES[name]))}
+        pending += (needed & NAMES.keys()) - found
+        found |= needed & NAMES.keys()
+    return found
+
+
+@pytest.mark.parametrize(
+    ("package", "others"),
+    [
+        ("proofcheck", ("prove", "inference", "cache", "certify")),
+        ("api.check_proof", ("prove", "inference", "certify")),
+    ],
+)
+def test_the_proof_checker_shares_no_code_with_the_prover(
+    package: str, others: tuple[str, ...]
+) -> None:
+    found = reachable(f"accordant.{package}")
+    assert "accordant.model.term" in found
+    assert {name for name in found for other in others if within(name, full(other))} == set()
 
 
 def test_libraries_keep_to_their_rooms() -> None:

@@ -27,7 +27,8 @@ def test_every_public_name_exists_and_is_documented(package):
 
 
 @pytest.mark.parametrize(
-    "name", ["verify", "infer", "explore", "build", "validate", "simulate", "check_trace"]
+    "name",
+    ["verify", "infer", "explore", "build", "validate", "simulate", "check_trace", "check_proof"],
 )
 def test_every_option_is_documented(name):
     row = next(line for line in REFERENCE.splitlines() if line.startswith(f"| `{name}("))

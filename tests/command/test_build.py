@@ -14,7 +14,8 @@ from tests.command.running import ONCE, run
 def test_a_proved_spec_is_built(work: Path) -> None:
     result = run("build", "once.accord")
     assert (result.code, result.err) == (0, "")
-    assert result.out.startswith("generated/once.py: written\n  validated (")
+    assert result.out.startswith("generated/once.py: written\n  proof checker: ")
+    assert "\n  validated (" in result.out
     text = (work / "generated/once.py").read_text()
     assert "PROVED: Final = True" in text
 

@@ -298,10 +298,10 @@ def answering(monkeypatch, answer):
 def test_the_header_and_the_report_state_the_result():
     result = accordant.build("once.accord")
     assert result.validated
-    assert "Proved: yes.\nValidated: yes." in result.source
+    assert re.search(r"Proved: yes.\nProof checked: yes.*\nValidated: yes.", result.source)
     assert "Trusted: the spec's translation to the model;" in header()
     assert re.match(
-        r"generated/once.py: written\n  validated \(\d+ parts\)\n  trusted: ", result.text
+        r"generated/once.py: written\n.*\n.*\n  validated \(\d+ parts\)\n  trusted: ", result.text
     )
     assert result.data["validation"]["status"] == "validated"
     assert run("validate", MODULE).code == 0
