@@ -11,7 +11,7 @@ from pathlib import Path
 import accordant
 import pytest
 import z3
-from accordant.api import proof, rechecks
+from accordant.api import check_proof, proof, rechecks
 from accordant.api.interpreted import Interpreted
 from accordant.frontend import compile_file
 from accordant.proofcheck import solvers
@@ -236,8 +236,6 @@ def test_a_missing_obligation_is_rejected_and_an_omitted_claim_undecided():
 
 def test_no_obligation_is_no_pass(monkeypatch):
     run(*CERTIFY)
-    from accordant.api import check_proof
-
     real = check_proof.check_certificate
     monkeypatch.setattr(check_proof, "check_certificate", lambda *a: replace(real(*a), parts={}))
     assert run(*CHECK).code == 4

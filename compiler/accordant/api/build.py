@@ -40,7 +40,7 @@ from accordant.verdict import Report, Status
 if TYPE_CHECKING:
     from accordant_common.workers.pool import Crew
 
-    from accordant.api.upgrades import Checked
+    from accordant.api.upgrade_verdicts import Checked
 
 _Status: TypeAlias = Literal["written", "current", "stale", "unknown"]
 
@@ -347,8 +347,11 @@ def _checked(
 def _validated(
     one: Compiled, target: Path, proof: _Proof, settings: Settings, call: Call, stated: str
 ) -> _Module:
-    """Emit and validate a module. Only its header then changes, which gets the `stated` lines."""
-    text = _text(one, target, proof, wording.statement(()))
+    """Emit and validate a module. If a part is not validated, only the header then changes.
+
+    `stated` are the header's lines on the proof check.
+    """
+    text = _text(one, target, proof, stated + wording.statement(()))
     try:
         found = validated(text, one, settings.timeout, settings.cache is not False, call)
     except Exception as error:  # a bug in the validator must not withhold a proved module
@@ -356,11 +359,13 @@ def _validated(
             raise
         reason = f"internal error in the validator: {InternalError.of(error)}"
         found = Validated((Check("", "all parts", "undecided", reason),))
+    if found.status == "validated":
+        return _Module(text, found)
     if found.status == "differs":  # lines are those of the module that the user can get
         final = _text(one, target, _Proof(None, proof.upgrades), wording.UNPROVED)
     else:
-        late = found.out_of_time and found.status != "validated"
-        final = _text(one, target, proof, stated + wording.statement(found.checks, late))
+        statement = wording.statement(found.checks, found.out_of_time)
+        final = _text(one, target, proof, stated + statement)
     found = found.shifted(final.count("\n") - text.count("\n"))
     wrong = wording.miscompiled(found.checks, str(target)) if found.status == "differs" else ""
     return _Module(final, found, wrong)

@@ -21,7 +21,7 @@ from accordant.model.system import Model
 from accordant.verdict import FactProved, Reachable, Report
 
 if TYPE_CHECKING:
-    from accordant.api.upgrades import Checked
+    from accordant.api.upgrade_verdicts import Checked
 
 _WORK = 400_000  # for one replay
 

@@ -29,7 +29,7 @@ from accordant.report.text import rechecks as wording
 from accordant.verdict import Report
 
 if TYPE_CHECKING:
-    from accordant.api.upgrades import Checked as Upgrade
+    from accordant.api.upgrade_verdicts import Checked as Upgrade
 
 
 class Contradicted(InternalError):

@@ -6,7 +6,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -28,10 +28,11 @@ from accordant.api.result import EXIT_CODES, Views, Warnings
 from accordant.api.result_cache import ResultCache
 from accordant.api.sizes import checked_sizes, sized_for
 from accordant.api.upgrade_plan import Plan, plan_of
-from accordant.api.upgrade_proof import Attempt, attempt
-from accordant.api.verdicts import MODES, Mode, Settings, UpgradeStatus, VerifyResult
+from accordant.api.upgrade_proof import attempt
+from accordant.api.upgrade_verdicts import Checked
+from accordant.api.verdicts import MODES, Mode, Settings, VerifyResult
 from accordant.deadline import OutOfTime, budget, limited, time_left
-from accordant.diagnostics import Diagnostic, Source
+from accordant.diagnostics import Source
 from accordant.frontend import Compiled, compile_source, compile_within
 from accordant.interrupts import interruptible
 from accordant.prove.options import VerifyOptions
@@ -45,72 +46,13 @@ from accordant.report.text.upgrade import upgrade_text
 from accordant.report.text.verify import text_report
 from accordant.upgrade import Incompatible, compose
 from accordant.upgrade.deployment import limits
-from accordant.verdict import Reachable, Report, Status
+from accordant.verdict import Reachable, Report
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import Crew
 
 _ROLLING_SHARE = 0.7
 """How much of the time goes into rolling, when a full stop may have to be checked afterwards."""
-
-
-@dataclass
-class Checked:
-    """The verdicts on an upgrade. A mode is in `attempts`, or in `reasons` why it has none.
-
-    `unsafe` is an earlier version with a counterexample that the new version also forbids.
-    `history` has, for each mode, notes on how it takes the earlier upgrades of a chain.
-    """
-
-    plan: Plan
-    new: Report
-    old: list[Report] = field(default_factory=list)
-    attempts: dict[Mode, Attempt] = field(default_factory=dict)
-    reasons: dict[Mode, tuple[str, str]] = field(default_factory=dict)
-    unsafe: tuple[int, Reachable] | None = None
-    warnings: dict[Diagnostic, None] = field(default_factory=dict)
-    history: dict[Mode, list[str]] = field(default_factory=dict)
-    seconds: float = 0.0
-
-    def verdict(self, mode: Mode) -> tuple[str, str]:
-        """Return the status of one mode, and the reason for it."""
-        if self.unsafe is not None:
-            return "refuted", f"{self.plan.old[self.unsafe[0]].source.path} is unsafe by itself"
-        if (found := self.attempts.get(mode)) is not None:
-            status = "proved" if found.proved else "refuted" if found.execution else "unknown"
-            return status, found.how
-        if mode == "stop" and self.proves("rolling"):
-            return "proved", "a special case of rolling"
-        if mode == "rolling" and self.proves("rollback"):
-            return "proved", "a special case of rolling back"
-        return self.reasons.get(mode, ("not checked", ""))
-
-    def proves(self, mode: Mode) -> bool:
-        """Whether a mode is proved."""
-        return self.verdict(mode)[0] == "proved"
-
-    @property
-    def all_warnings(self) -> tuple[Diagnostic, ...]:
-        """The warnings about the new version and about the upgrade."""
-        return tuple(dict.fromkeys((*self.plan.new.warnings, *self.warnings)))
-
-    @property
-    def safe(self) -> bool:
-        """Whether the mode that was asked for is proved, or else any."""
-        return self.proves(self.plan.mode or "stop")
-
-    @property
-    def status(self) -> Status | UpgradeStatus:
-        """The verdict on the whole."""
-        if not self.old:
-            return self.new.status
-        if self.safe:
-            word: UpgradeStatus = (
-                "safe to roll" if self.proves("rolling") else "safe after a full stop"
-            )
-            return self.new.status if EXIT_CODES[self.new.status] else word
-        needed = MODES[: MODES.index(self.plan.mode or "stop") + 1]
-        return "refuted" if any(self.verdict(m)[0] == "refuted" for m in needed) else "unknown"
 
 
 def verify_upgrades(
