@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 import z3
 
-from accordant.certify.clauses import Clauses
+from accordant.certify.clauses import Clause, Clauses
 from accordant.certify.triggers import Tactic, Triggers
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.smtlib import Expr, Signature
@@ -29,15 +29,24 @@ def instances(
     solver.from_string(signature.script(formulas, ground=not tactic.models))
     if solver.check() != z3.unsat:
         return None
-    reader = _Reader(signature)
-    used = [(int(name[1:]), values) for name, values in reader.instances(solver.proof())]
-    used += ((i, {}) for i, c in enumerate(clauses.all) if not clauses.variables(c.literals))
+    used = _Reader(signature).instances(solver.proof())
+    return as_hints(clauses, [(clauses.all[int(name[1:])], values) for name, values in used])
+
+
+def as_hints(clauses: Clauses, used: Iterable[tuple[Clause, Mapping[str, Expr]]]) -> list[list[Any]]:
+    """Return instances of clauses as those of the checker's rules."""
+    closed = ((one, {}) for one in clauses.all if not clauses.variables(one.literals))
     found: dict[Expr, None] = {}
-    for number, values in used:
-        for origin in clauses.all[number].origins:
-            rest = {v: reader.some(clauses.sorts[v]) for v in clauses.variables(origin)}
-            found[smtlib.replaced(origin, rest | values)] = None
+    for clause, values in (*closed, *used):
+        for origin in clause.origins:
+            rest = {v: _some(clauses.sorts[v]) for v in clauses.variables(origin)}
+            found[smtlib.replaced(origin, {**rest, **values})] = None
     return [_data(one) for one in found]
+
+
+def _some(sort: str, number: int = 0) -> Expr:
+    """Return any term of a sort."""
+    return {"Int": "0", "Bool": "true"}.get(sort) or ("any", sort, str(number))
 
 
 def _data(expr: Any) -> Any:
@@ -78,10 +87,6 @@ class _Reader:
                 terms = map(self._term, one.decl().params())
                 yield quantifier.qid(), dict(zip(names, terms, strict=True))
 
-    def some(self, sort: str, number: int = 0) -> Expr:
-        """Return any term of a sort."""
-        return {"Int": "0", "Bool": "true"}.get(sort) or ("any", sort, str(number))
-
     def _term(self, term: Any) -> Expr:
         if (key := term.get_id()) not in self._terms:
             self._terms[key] = self._converted(term)
@@ -99,4 +104,4 @@ class _Reader:
         if term.decl().kind() != z3.Z3_OP_UNINTERPRETED and (parts or z3.is_bool(term)):
             return smtlib.call(_OPERATORS.get(name, name), parts)
         sort = term.sort().name()
-        return self.some(sort if sort in ("Int", "Bool") else f"|{sort}|", len(self._terms) + 1)
+        return _some(sort if sort in ("Int", "Bool") else f"|{sort}|", len(self._terms) + 1)

@@ -47,6 +47,8 @@ class Ground:
         self._defined: set[str] = set()
         for formula in formulas:
             self.facts.append(self._normal(formula, True, {}))
+        names = smtlib.atoms((*self.facts, *((r.atom, r.body) for r in self.rules.values())))
+        self._ranks = {n: signature.functions[n] for n in names if n in signature.functions}
 
     def instance(self, hint: list[object]) -> Expr:
         """Return the instance of a rule that a certificate asks for. Raises `BadEvidence`."""
@@ -76,7 +78,7 @@ class Ground:
                 sorts = tuple(sort for _, sort in pairs)
                 last = sorts[-1] if sorts else ""
                 generic = {"=": ((last, last), "Bool"), "ite": (("Bool", last, last), last)}
-                rank = signature.functions.get(head) or _BUILT_IN.get(head) or generic.get(head)
+                rank = self._ranks.get(head) or _BUILT_IN.get(head) or generic.get(head)
                 if rank is not None and rank[0] == sorts:
                     return smtlib.call(head, [term for term, _ in pairs]), rank[1]
         raise BadEvidence("it has an instance with a term that is not well formed")

@@ -69,6 +69,10 @@ def _contains(whole: Term, row: Iterable[Term]) -> Term:
     return Operation("contains", (whole, *row), BOOL)
 
 
+def _prefix(part: Term, whole: Term) -> Term:
+    return Operation("prefix", (part, whole), BOOL)
+
+
 def count(bound: Sequence[Var], condition: Term) -> Term:
     """Return the number of the values of some variables that satisfy a condition."""
     return t.summation(bound, t.ite(condition, ONE, ZERO))
@@ -86,7 +90,7 @@ def of_lists(of: ListSort) -> Iterator[Term]:
     a, b, x = Var("a", of.sort), Var("b", of.sort), variables("e", leaves(of.element))
     empty, unit = Operation("empty", (), of.sort), Operation("unit", x, of.sort)
     joined, part = Operation("+", (a, b), of.sort), Operation("slice", (a, _I, _J), of.sort)
-    prefix, start = Operation("prefix", (a, b), BOOL), _greater(ZERO, _I)
+    prefix, start = _prefix(a, b), _greater(ZERO, _I)
     stop = t.ite(t.at_most(_J, _length(a)), _J, _length(a))
 
     def inside(whole: Term) -> Term:
@@ -109,6 +113,15 @@ def of_lists(of: ListSort) -> Iterator[Term]:
     yield t.Iff(prefix, _both(t.at_most(_length(a), _length(b)), agree))
     yield t.Iff(_contains(a, x), t.exists((_K,), _both(inside(a), _same(_row(of, a, _K), x))))
     yield _given(t.equal(_length(a), _length(b)), agree, t.equal(a, b))
+    # The rest follows from these, and spares most proofs about logs the positions.
+    c, shorter = Var("c", of.sort), t.at_most(_length(a), _length(b))
+    yield _given(t.equal(_length(a), ZERO), t.equal(a, empty))
+    yield _given(t.Or((t.equal(a, b), t.equal(_length(a), ZERO))), prefix)
+    yield _given(prefix, t.equal(_length(a), _length(b)), t.equal(a, b))
+    yield _given(prefix, _prefix(b, c), _prefix(a, c))
+    yield _given(_prefix(a, c), _prefix(b, c), shorter, prefix)
+    yield _prefix(a, joined)
+    yield _given(t.at_most(_I, ZERO), _prefix(part, a))
 
 
 def of_list_comprehension(of: ListSort, join: t.Join) -> Iterator[Term]:

@@ -99,19 +99,17 @@ class Signature:
             raise ValueError(f"{symbol} is declared with two different sorts")
         return symbol
 
-    def script(self, formulas: Iterable[Expr], *, ground: bool = False) -> str:
-        """Return the script that asks whether some formulas are satisfiable.
+    def declarations(self, names: Mapping[str, None], *, ground: bool) -> str:
+        """Return the commands that declare the symbols among some names, and their sorts.
 
         `ground` formulas have no quantifier, so they speak of finitely many values of an ordered
         sort. These can be placed among the real numbers, whose order the solver knows.
         """
         orders = self.orders if ground else {}
-        unique = tuple(dict.fromkeys(formulas))
-        names = atoms(unique)
         functions = {symbol: self.functions[symbol] for symbol in names if symbol in self.functions}
         sorts = {sort for arguments, result in functions.values() for sort in (*arguments, result)}
         sorts |= names.keys() | {self.elements[n] for n in names if n in self.elements}
-        lines = ["(set-logic ALL)"]
+        lines = []
         for sort in sorted(sorts & self.sorts):
             if sort in self.enums:
                 cases = " ".join(f"({element})" for element in self.enums[sort])
@@ -125,5 +123,11 @@ class Signature:
                 lines.append(f"(define-fun {symbol} ((x Real) (y Real)) Bool (< x y))")
             else:
                 lines.append(f"(declare-fun {symbol} ({' '.join(arguments)}) {result})")
-        lines += (f"(assert {text(formula)})" for formula in unique)
-        return "\n".join((*lines, "(check-sat)\n"))
+        return "\n".join(lines)
+
+    def script(self, formulas: Iterable[Expr], *, ground: bool = False) -> str:
+        """Return the script that asks whether some formulas are satisfiable."""
+        unique = tuple(dict.fromkeys(formulas))
+        declarations = self.declarations(atoms(unique), ground=ground)
+        assertions = (f"(assert {text(formula)})" for formula in unique)
+        return "\n".join(("(set-logic ALL)", declarations, *assertions, "(check-sat)\n"))
