@@ -64,8 +64,8 @@ def _cannot_write(path: Path, error: OSError) -> UsageError:
 def missing(certificate: Certificate, checked: Checked, spec: Compiled, upgrades: bool) -> str:
     """Return why a certificate is not complete, if it is not. `upgrades`: its upgrade is proved."""
     model = spec.model.with_marks
-    assertions = (one for action in model.actions for one in action.assertions)
-    claims = {one.name for one in (*model.facts, *model.properties, *assertions)}
+    claims = {fact.name for fact in model.facts} | {claim.name for claim in model.properties}
+    claims |= {one.name for action in model.actions for one in action.assertions}
     if not claims.isdisjoint(certificate.proof.omitted):
         return "not every safety claim is proved"
     if not upgrades:

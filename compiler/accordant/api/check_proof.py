@@ -94,7 +94,7 @@ def check_proof(
                 one,
                 Options(until, calls.processes(jobs), memory, scripts=folder is not None),
                 plan.old if plan else (),
-                plan and plan.mode,
+                plan.mode if plan else None,
                 lambda part, done, total: call.advance(done, total, f"checking the proof ({part})"),
             )
         except Refused as error:

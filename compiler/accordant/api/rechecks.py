@@ -96,8 +96,8 @@ def _certify(
     return certify(
         one,
         report,
-        Options(until, jobs, store and store.confirmed),
-        store and Cache(store.directory),
+        Options(until, jobs, store.confirmed if store else None),
+        Cache(store.directory) if store else None,
         list(zip(upgrade.plan.old, upgrade.old, strict=True)) if upgrade and proved else (),
         proved,
         lambda part, done, total: call.advance(done, total, f"checking the proof ({part})"),
