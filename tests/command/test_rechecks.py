@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import json
 import re
-from dataclasses import replace
 from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 
 import accordant
 import pytest
 import z3
-from accordant.api import check_proof, proof, rechecks
+from accordant.api import proof, rechecks
 from accordant.api.interpreted import Interpreted
 from accordant.frontend import compile_file
 from accordant.proofcheck import solvers
@@ -234,10 +233,11 @@ def test_a_missing_obligation_is_rejected_and_an_omitted_claim_undecided():
     assert (result.code, "undecided: one_value: " in result.out) == (3, True)
 
 
-def test_no_obligation_is_no_pass(monkeypatch):
+def test_a_spec_without_claims_does_not_pass(monkeypatch):
+    Path("once.accord").write_text(ONCE[: ONCE.index("safety")])
+    assert "not written: the spec has no safety claim" in run(*CERTIFY).out
+    monkeypatch.setattr(rechecks, "missing", lambda *arguments: "")
     run(*CERTIFY)
-    real = check_proof.check_certificate
-    monkeypatch.setattr(check_proof, "check_certificate", lambda *a: replace(real(*a), parts={}))
     assert run(*CHECK).code == 4
 
 

@@ -61,17 +61,21 @@ def _cannot_write(path: Path, error: OSError) -> UsageError:
     return UsageError(f"--certificate: cannot write {path}: {reason}")
 
 
-def missing(certificate: Certificate, checked: Checked, spec: Compiled, upgrades: bool) -> str:
-    """Return why a certificate is not complete, if it is not. `upgrades`: its upgrade is proved."""
+def safety_claims(spec: Compiled) -> set[str]:
+    """Return the names of the claims that a certificate covers."""
     model = spec.model.with_marks
     claims = {fact.name for fact in model.facts} | {claim.name for claim in model.properties}
-    claims |= {one.name for action in model.actions for one in action.assertions}
+    return claims | {one.name for action in model.actions for one in action.assertions}
+
+
+def missing(certificate: Certificate, checked: Checked, spec: Compiled, upgrades: bool) -> str:
+    """Return why a certificate is not complete, if it is not. `upgrades`: its upgrade is proved."""
+    if not (claims := safety_claims(spec)):
+        return "the spec has no safety claim"
     if not claims.isdisjoint(certificate.proof.omitted):
         return "not every safety claim is proved"
     if not upgrades:
         return "the upgrade is not proved"
-    if not any(checked.parts.values()):
-        return "the spec has nothing to prove"
     if any(verdict.reason == OUT_OF_TIME for _, verdict in checked.having("undecided")):
         return f"{OUT_OF_TIME}; raise it with --timeout"
     return ""

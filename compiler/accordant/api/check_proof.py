@@ -14,7 +14,7 @@ from accordant_common.files import drafting
 from accordant import library
 from accordant.api import calls
 from accordant.api.calls import Callback, PathLike
-from accordant.api.certificates import read_certificate
+from accordant.api.certificates import read_certificate, safety_claims
 from accordant.api.overwriting import SCRIPT, may_write
 from accordant.api.result import Result, Views, Warnings, joined
 from accordant.api.upgrade_plan import plan_of
@@ -109,7 +109,9 @@ def check_proof(
             for verdict in verdicts
         )
         status: Literal["confirmed", "undecided", "rejected", "nothing checked"]
-        status = checked.status if obligations else "nothing checked"
+        status = checked.status
+        if status == "confirmed" and not (obligations and safety_claims(one)):
+            status = "nothing checked"  # the encoding has obligations of its own
         uncovered = tuple(_uncovered(one.model, given))
         data = {
             "file": one.source.path,
@@ -124,8 +126,8 @@ def check_proof(
 
         def outcomes() -> Iterator[Outcome]:
             yield from of_checker(data, one.source.path)
-            if not obligations:
-                message = f"{one.model.name} has no obligations"
+            if status == "nothing checked":
+                message = f"{one.model.name} has no safety claim"
                 yield Outcome(one.source.path, "claims", one.model.name, "unknown", message)
 
         result = ProofResult(

@@ -131,7 +131,7 @@ def _check_proof_options(commands: argparse._SubParsersAction[Parser]) -> None:
         description=(
             "Check a certificate from `verify --certificate`, with cvc5 if it is installed and "
             "otherwise with Z3. Exit code 0: all obligations are confirmed; 1: one is rejected; "
-            "2: invalid input; 3: one is undecided; 4: the spec has no obligations."
+            "2: invalid input; 3: one is undecided; 4: the spec has no safety claim."
         ),
     )
     parser.add_argument("file", type=Path, metavar="FILE")
