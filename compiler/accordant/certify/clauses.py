@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
+from typing import TypeAlias
 
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.instances import Ground
@@ -19,18 +20,25 @@ class Clause:
     is_law: bool = False
 
 
+Instance: TypeAlias = tuple[Clause, Mapping[str, Expr]]
+"""A clause, and terms for its variables."""
+
+
 class Clauses:
     """The clauses of a query. `sorts` has their variables, which are universally quantified."""
 
-    def __init__(self, ground: Ground, laws: Ground) -> None:
-        self._rules = ground.rules
+    def __init__(
+        self, ground: Ground, laws: Ground, fixed: Mapping[str, Mapping[int, Expr]]
+    ) -> None:
+        """`fixed` has terms for some variables of some rules, by their positions."""
+        self._rules, self._fixed = ground.rules, fixed
         self.sorts: dict[str, str] = {}
         self.all = [self._solved(c) for fact in ground.facts for c in self._clauses(fact)]
-        opened: set[str] = set()
-        self._add_rules(opened)
+        self._add_rules()
         self.all = [replace(c, is_law=any(o[0] in laws.rules for o in c.origins)) for c in self.all]
 
-    def _add_rules(self, opened: set[str]) -> None:
+    def _add_rules(self) -> None:
+        opened: set[str] = set()
         for clause in self.all:  # an atom that stays in a clause has clauses of its own
             positive = tuple(x for x in clause.literals if _head(x) != "not")
             for name in smtlib.atoms(positive):
@@ -56,7 +64,8 @@ class Clauses:
         head = _head(formula)
         if (rule := self._rules.get(head)) is not None:
             given = formula[1:] if isinstance(formula, tuple) else ()
-            terms = (*given, *(self._variable(sort) for _, sort in rule.variables[len(given) :]))
+            known = {**dict(enumerate(given)), **self._fixed.get(head, {})}
+            terms = [known.get(i) or self._variable(s) for i, (_, s) in enumerate(rule.variables)]
             values = {name: term for (name, _), term in zip(rule.variables, terms, strict=True)}
             found = self._clauses(smtlib.replaced(rule.body, values))
             return [replace(c, origins=((head, *terms), *c.origins)) for c in found]

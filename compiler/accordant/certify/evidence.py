@@ -5,42 +5,53 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import Final
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
 from accordant.certify.clauses import Clauses
 from accordant.certify.drafts import COROLLARY, Draft
-from accordant.certify.instantiation import instances
+from accordant.certify.matching import as_hints, matched
+from accordant.certify.models import Refinement
+from accordant.certify.sums import Sums
 from accordant.certify.triggers import Tactic
 from accordant.model.system import Model
-from accordant.model.term import symbols_of
+from accordant.model.term import Sum, symbols_of
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.certificate import Evidence
 from accordant.proofcheck.encoding import Encoder
 from accordant.proofcheck.instances import Ground
 from accordant.proofcheck.obligations import Obligation
 
-TACTICS = (Tactic(500_000), Tactic(1_000_000, 0, models=True), Tactic(1_000_000, 3, backward=True))
+_BUILT_IN: Final = (": irreflexive", ": transitive", ": total")
+"""The axioms of an order that a query without quantifiers does not need."""
+
+_CONSTRUCTORS: Final = ("unit", "entry", "+", "slice", "prefix")
 
 
-def hypotheses(model: Model, draft: Draft, obligation: Obligation) -> tuple[str, ...]:
-    """Return the prover's core, and the background that its encodings have built in."""
-    step, known = obligation.step, obligation.hypotheses
-    action = step.action.name if step.action else None if obligation.after else COROLLARY
-    core = {obligation.claim, *draft.cores.get((obligation.claim, action), ())}
-    terms = (obligation.goal, *step.enabled, *(known[name] for name in core if name in known))
-    symbols = frozenset().union(*map(symbols_of, terms))
-    core.update(f"unique {symbol}" for symbol in symbols)
-    core.update(f"{symbol}: not negative" for symbol in symbols)
-    for axiom in model.axioms:
-        own = symbols_of(axiom.formula)
-        if axiom.origin == "single" or (
-            axiom.origin in ("order", "option", "quorum")
-            and {s for s in own if s.arguments} <= symbols
-        ):
-            core.add(axiom.name)
-    return tuple(name for name in known if name in core)
+@dataclass(frozen=True)
+class _Attempt:
+    """E-matching by a tactic, or so much work of model-based instantiation.
+
+    `wide`: with all axioms. `sums`: the stage of the laws about sums.
+    """
+
+    how: Tactic | int
+    wide: bool = False
+    sums: int = 0
+    seed: int = 0
+
+
+_ATTEMPTS: Final = (
+    _Attempt(Tactic(300_000, witnesses=False)),
+    _Attempt(Tactic(500_000)),
+    _Attempt(300_000),
+    _Attempt(Tactic(2_000_000, backward=True), wide=True),
+    _Attempt(1_500_000, wide=True, sums=1, seed=1),
+    _Attempt(Tactic(8_000_000, depth=20), seed=1),
+    _Attempt(5_000_000, seed=2),
+)
 
 
 @dataclass(frozen=True)
@@ -59,30 +70,67 @@ class Finder:
         self, obligation: Obligation, encoder: Encoder, until: float
     ) -> Iterator[Evidence]:
         """Yield evidence until the checker is content."""
-        core = Evidence(hypotheses(self.model, self.draft, obligation))
-        query = encoder.query(obligation, core)
-        key = key_of("evidence", smtlib.text(query.formulas)) if self.cache else ""
+        core = Evidence(self._core(obligation))
+        formulas = encoder.query(obligation, core).formulas
+        key = key_of("evidence", smtlib.text(formulas)) if self.cache else ""
         if self.cache and (known := self.cache.get(key, Evidence)) is not None:
             yield known
-        if self.solver == "cvc5":  # with instances, any solver will do
+        has_sums = any(isinstance(encoder.binders.get(n), Sum) for n in smtlib.atoms(formulas))
+        if self.solver == "cvc5":  # it seldom needs instances, and with them any solver will do
             yield core
-        every = Evidence(tuple(obligation.hypotheses))
-        for found in _searched(obligation, encoder, core, until):
-            if self.cache:
-                self.cache.put(key, found)
-            yield found
-        yield every
+        for attempt in _ATTEMPTS:
+            if time.monotonic() >= until or (has_sums and isinstance(attempt.how, Tactic)):
+                continue
+            if found := self._searched(obligation, encoder, core, attempt, has_sums, until):
+                if self.cache:
+                    self.cache.put(key, found)
+                yield found
+        yield Evidence(tuple(obligation.hypotheses))
 
+    def _core(self, obligation: Obligation) -> tuple[str, ...]:
+        """Return the prover's core, and the background that its encodings have built in."""
+        step, known = obligation.step, obligation.hypotheses
+        action = step.action.name if step.action else None if obligation.after else COROLLARY
+        core = {obligation.claim, *self.draft.cores.get((obligation.claim, action), ())}
+        terms = (obligation.goal, *step.enabled, *(known[name] for name in core if name in known))
+        symbols = frozenset().union(*map(symbols_of, terms))
+        core.update(f"unique {symbol}" for symbol in symbols)
+        core.update(f"{symbol}: not negative" for symbol in symbols)
+        for axiom in self.model.axioms:
+            applies = {
+                symbol for symbol in symbols_of(axiom.formula) if symbol.arguments
+            } <= symbols
+            if applies and axiom.origin in ("single", "order", "option", "quorum"):
+                core.add(axiom.name)
+        return tuple(name for name in known if name in core)
 
-def _searched(
-    obligation: Obligation, encoder: Encoder, start: Evidence, until: float
-) -> Iterator[Evidence]:
-    signature, query = encoder.signature, encoder.query(obligation, start)
-    ground = Ground(signature, query.formulas)
-    clauses = Clauses(ground, Ground(signature, query.laws))
-    for tactic in TACTICS:
-        if (
-            time.monotonic() < until
-            and (found := instances(signature, clauses, tactic, until)) is not None
-        ):
-            yield replace(start, instances=tuple(found))
+    def _searched(
+        self,
+        obligation: Obligation,
+        encoder: Encoder,
+        core: Evidence,
+        attempt: _Attempt,
+        has_sums: bool,
+        until: float,
+    ) -> Evidence | None:
+        own = {one.name for one in (*self.model.properties, *self.model.facts)}
+        own.update(one.name for action in self.model.actions for one in action.assertions)
+        uses = (
+            n for n in obligation.hypotheses if n in core.uses or (attempt.wide and n not in own)
+        )
+        evidence = Evidence(tuple(name for name in uses if not name.endswith(_BUILT_IN)))
+        signature, fixed = encoder.signature, {}
+        if has_sums:
+            sums = Sums(encoder, encoder.query(obligation, evidence).formulas, attempt.sums)
+            evidence, fixed = replace(evidence, laws=tuple(sums.laws)), sums.fixed
+        query = encoder.query(obligation, evidence)
+        clauses = Clauses(Ground(signature, query.formulas), Ground(signature, query.laws), fixed)
+        if isinstance(attempt.how, Tactic):
+            found = matched(signature, clauses, attempt.how, attempt.seed, until)
+        else:
+            built = (
+                name for name, one in encoder.operations.items() if one.operator in _CONSTRUCTORS
+            )
+            search = Refinement(signature, clauses, {*encoder.binders, *built}, attempt.seed)
+            found = search.run(attempt.how, until)
+        return None if found is None else replace(evidence, instances=as_hints(clauses, found))

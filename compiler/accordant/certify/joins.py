@@ -55,7 +55,13 @@ class Joins:
             return f"{table}.get({row}, False)" if is_predicate else f"{table}[{row}]"
         if not parts:
             constant = {"true": "True", "false": "False"}.get(name, repr(name))
-            return f"v[{name!r}]" if name in self._clauses.sorts else name if name.isdecimal() else constant
+            return (
+                f"v[{name!r}]"
+                if name in self._clauses.sorts
+                else name
+                if name.isdecimal()
+                else constant
+            )
         if name == "ite":
             return f"({parts[1]} if {parts[0]} else {parts[2]})"
         if name == "=>":
@@ -74,7 +80,11 @@ class Joins:
         sources += (x for x in premises if x[0] not in self._signature.orders.values())
         waiting, known, plan = list(clause.literals), set[str](), []
         for source in ("", *sources, *variables(clause.literals)):
-            new = {x for x in (source[1:] if isinstance(source, tuple) else [source]) if isinstance(x, str)}
+            new = {
+                x
+                for x in (source[1:] if isinstance(source, tuple) else [source])
+                if isinstance(x, str)
+            }
             if not source or (new & self._clauses.sorts.keys()) - known:
                 known |= new
                 ready = [x for x in waiting if known.issuperset(variables(x))]
@@ -99,7 +109,9 @@ class Joins:
                 if (every or value) and all(known.get(x, row[i]) == row[i] for i, x in places):
                     yield known | {x: row[i] for i, x in places}
 
-        def search(level: int, known: dict[str, Any], new: bool) -> Iterator[tuple[dict[str, Any], bool]]:
+        def search(
+            level: int, known: dict[str, Any], new: bool
+        ) -> Iterator[tuple[dict[str, Any], bool]]:
             if level == len(plan):
                 yield known, new
                 return

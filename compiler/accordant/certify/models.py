@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import z3
 
-from accordant.certify.clauses import Clause, Clauses
+from accordant.certify.clauses import Clauses, Instance
 from accordant.certify.joins import Evaluator, Joins, subterms
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.smtlib import Expr, Signature
@@ -28,9 +28,8 @@ _STEPS: Final = 20_000_000
 _TERM: Final = 10
 """Reading the value of a term costs as much as this many steps of a join."""
 
-import os
-DELAY=int(os.environ.get("D",2))
-_Instance = tuple[Clause, dict[str, Expr]]
+_DELAY: Final = 1
+"""How much later a law gets a witness, such as a position at which two lists differ."""
 
 
 class Refinement:
@@ -40,18 +39,20 @@ class Refinement:
         self._signature, self._clauses = signature, clauses
         self._rules = [clause for clause in clauses.all if clauses.variables(clause.literals)]
         self._delays = {
-            clause: DELAY * (clause.is_law and "|some" in smtlib.text(clause.literals))
+            clause: _DELAY * (clause.is_law and "|some" in smtlib.text(clause.literals))
             for clause in self._rules
         }
         self._solver = z3.SimpleSolver(ctx=z3.Context())
         self._solver.set("random_seed", seed, "rlimit", _STEPS)
         self._solver.set("phase_selection", 0)
         self._parser = z3.ParserContext(self._solver.ctx)
-        self._made: dict[Expr, _Instance] = {}
+        self._made: dict[Expr, Instance] = {}
         self._labels: list[z3.BoolRef] = []
         self._terms: dict[Expr, tuple[int, str, list[Evaluator] | Evaluator, Any]] = {}
         self._waiting: dict[Expr, int] = {}
-        sorts = {clauses.sorts[v] for clause in self._rules for v in clauses.variables(clause.literals)}
+        sorts = {
+            clauses.sorts[v] for clause in self._rules for v in clauses.variables(clause.literals)
+        }
         finite = {**signature.enums, "Bool": ("true", "false"), "Int": ("0",)}
         self._start = sorts
         self._finite = {sort: finite[sort] for sort in sorts & finite.keys()}
@@ -69,12 +70,14 @@ class Refinement:
         for name in self._others:
             self._notice(name, 3)
 
-    def run(self, work: int, until: float) -> list[_Instance] | None:
+    def run(self, work: int, until: float) -> list[Instance] | None:
         """Return instances that refute the clauses; None if `work` does not suffice."""
         while self._joins.tables.steps < work and time.monotonic() < until:
             labels = (z3.Ast * len(self._labels))(*(label.ast for label in self._labels))
             solver = self._solver
-            answer = z3.Z3_solver_check_assumptions(solver.ctx.ref(), solver.solver, len(labels), labels)
+            answer = z3.Z3_solver_check_assumptions(
+                solver.ctx.ref(), solver.solver, len(labels), labels
+            )
             if answer == z3.Z3_L_FALSE:
                 made = [*self._made.values()]
                 core = sorted(int(label.decl().name()[1:]) for label in solver.unsat_core())
@@ -108,7 +111,9 @@ class Refinement:
             if isinstance(evaluate, list):
                 z3.Z3_model_eval(context, model.model, own.ast, True, result)
                 if (key := result[0].value) not in values:
-                    values[key] = self._value(z3.ExprRef(z3.Ast.from_buffer_copy(result), model.ctx), sort)
+                    values[key] = self._value(
+                        z3.ExprRef(z3.Ast.from_buffer_copy(result), model.ctx), sort
+                    )
                 value = values[key][0]
                 row = tuple([argument({}) for argument in evaluate])
                 tables.rows[term if isinstance(term, str) else str(term[0])][row] = value
@@ -154,7 +159,7 @@ class Refinement:
     def _refine(self, work: int) -> bool:
         """Add some violated instances; return whether there were any."""
         terms, sorts = self._joins.tables.terms, self._clauses.sorts
-        found: list[tuple[int, int, Expr, _Instance]] = []
+        found: list[tuple[int, int, Expr, Instance]] = []
         for clause in self._rules:
             own = []
             for values, new in islice(self._joins.violations(clause), _SEEN):

@@ -12,6 +12,7 @@ from itertools import islice, product
 from typing import Final
 
 from accordant.certify.clauses import Clause, Clauses
+from accordant.certify.joins import subterms
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.smtlib import Expr, Signature
 
@@ -23,17 +24,14 @@ _TRIGGERS: Final = 12
 class Tactic:
     """How Z3 tries; `budget` counts its steps.
 
-    `notices`: 0 leaves the triggers to Z3; 1 notices closed terms; 2 witnesses too; 3 all that
-    instances read. `backward`: conclusions are triggers too. `models`: with model-based
-    instantiation. `depth` limits the generations of terms.
+    With `witnesses`, these are noticed. `backward`: conclusions are triggers too. `depth` limits
+    the generations of terms.
     """
 
     budget: int
-    notices: int = 2
+    witnesses: bool = True
     backward: bool = False
-    models: bool = False
     depth: int = 12
-    seed: int = 0
 
 
 class Triggers:
@@ -41,37 +39,37 @@ class Triggers:
 
     def __init__(self, signature: Signature, clauses: Clauses, tactic: Tactic) -> None:
         self._signature, self._clauses, self._tactic = signature, clauses, tactic
-        self._orders = () if tactic.models else tuple(signature.orders.values())
+        self._orders = tuple(signature.orders.values())
 
     def formulas(self) -> Iterator[Expr]:
         """Yield them."""
-        clauses, tactic = self._clauses, self._tactic
-        for number, clause in enumerate(clauses.all):
+        variables = self._clauses.variables
+        for number, clause in enumerate(self._clauses.all):
             body = smtlib.joined("or", clause.literals)
-            terms = [*dict.fromkeys(_subterms(body))] if tactic.notices else []
-            yield from (
-                self._noticed(x) for x in terms if self._is_value(x) and not clauses.variables(x)
-            )
-            if not (variables := clauses.variables(body)):
-                yield body
-                continue
-            made = [x for x in terms if self._is_value(x) and clauses.variables(x)]
-            witnesses = [x for x in made if x[0].startswith("|some")]
-            noticed = {2: witnesses, 3: made}.get(tactic.notices, [])
-            if noticed:  # only where the premises hold
-                premises = [
-                    x for x in clause.literals if not any(w in _subterms(x) for w in noticed)
+            values = [x for x in dict.fromkeys(subterms((body,))) if self._is_value(x)]
+            yield from (self._noticed(x) for x in values if not variables(x))
+            witnesses = [x for x in values if variables(x) and _has_witness(x[0])]
+            yield self._quantified(f"q{number}", clause, body, 3 if witnesses else 1)
+            for witness in witnesses if self._tactic.witnesses and not clause.is_law else ():
+                own = set(variables(witness))
+                rest = [
+                    x for x in clause.literals if own >= {*variables(x)} and not _has_witness(x)
                 ]
-                rest = [x for x in clause.literals if x not in premises]
-                conclusion = ("and", smtlib.joined("or", rest), *map(self._noticed, noticed))
-                body = smtlib.joined("or", [*premises, conclusion])
-            hints: list[Expr] = [":qid", f"q{number}", ":weight", "3" if witnesses else "1"]
-            if tactic.notices:
-                for trigger in islice(self._triggers(clause, variables, terms), _TRIGGERS):
-                    hints += ":pattern", trigger
-            yield ("forall", tuple((v, clauses.sorts[v]) for v in variables), ("!", body, *hints))
+                noticing = Clause((*rest, self._noticed(witness)))
+                yield self._quantified(
+                    "notice", noticing, smtlib.joined("or", noticing.literals), 3
+                )
         for sort, elements in {**self._signature.enums, "Bool": ("true", "false")}.items():
             yield from (self._noticed(element, sort) for element in elements)
+
+    def _quantified(self, name: str, clause: Clause, body: Expr, weight: int) -> Expr:
+        if not (variables := self._clauses.variables(body)):
+            return body
+        hints: list[Expr] = [":qid", name, ":weight", str(weight)]
+        for trigger in islice(self._triggers(clause, variables), _TRIGGERS):
+            hints += ":pattern", trigger
+        bound = tuple((variable, self._clauses.sorts[variable]) for variable in variables)
+        return ("forall", bound, ("!", body, *hints))
 
     def _is_value(self, term: Expr) -> bool:
         rank = self._signature.functions.get(term if isinstance(term, str) else str(term[0]))
@@ -84,14 +82,15 @@ class Triggers:
 
     def _is_pattern(self, term: Expr) -> bool:
         """Whether it has a variable, and no arithmetic or formula, which Z3 can't match."""
-        heads = (part[0] for part in _subterms(term) if isinstance(part, tuple))
+        heads = (part[0] for part in subterms((term,)) if isinstance(part, tuple))
         known = all(
             head in self._signature.functions and head not in self._orders for head in heads
         )
         return known and isinstance(term, tuple) and bool(self._clauses.variables(term))
 
-    def _triggers(self, clause: Clause, variables: list[str], terms: list[Expr]) -> Iterator[Expr]:
-        patterns = [x for x in terms if self._is_pattern(x) and "|some" not in smtlib.text(x)]
+    def _triggers(self, clause: Clause, variables: list[str]) -> Iterator[Expr]:
+        terms = dict.fromkeys(subterms(clause.literals))
+        patterns = [x for x in terms if self._is_pattern(x) and not _has_witness(x)]
         if (law := self._of_law(variables, patterns)) is not None and clause.is_law:
             yield from law
             return
@@ -113,7 +112,5 @@ class Triggers:
         return whole or None
 
 
-def _subterms(term: Expr) -> Iterator[Expr]:
-    yield term
-    for part in term[1:] if isinstance(term, tuple) else ():
-        yield from _subterms(part)
+def _has_witness(term: Expr) -> bool:
+    return any(name.startswith("|some") for name in smtlib.atoms(term))

@@ -25,7 +25,10 @@ _ATTEMPTS: Final[Mapping[str, tuple[Options, ...]]] = {
 }
 """How a script with quantifiers is tried, in turn."""
 
-_DECIDABLE: Final[Mapping[str, Options]] = {"cvc5": {}, "Z3": {}}
+_DECIDABLE: Final[Mapping[str, Options]] = {
+    "cvc5": {"rlimit": 3_000_000},
+    "Z3": {"rlimit": 100_000_000},
+}
 
 _REMEMBERED: Final = 200_000
 """The file of remembered answers starts again when it has this many."""

@@ -1,0 +1,96 @@
+"""Which laws about sums to ask for, and with which keys."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import combinations, islice, permutations, product
+from typing import Final
+
+from accordant.certify.joins import subterms
+from accordant.model.term import INT, Sum, Term
+from accordant.proofcheck import laws, smtlib
+from accordant.proofcheck.certificate import Comparison, Regrouping, SumLaw
+from accordant.proofcheck.encoding import Encoder
+from accordant.proofcheck.instances import Ground
+from accordant.proofcheck.smtlib import Expr
+from accordant.proofcheck.terms import closed, free_in_order
+
+_KEYS, _LAWS = 9, 80
+"""The most keys of one law, and the most laws."""
+
+_FACTORS: Final = (((1,), (1, -1)), ((1,), (1, -1), (1, 1), (1, -1, -1)))
+"""The linear combinations of each stage; their negations are tried too."""
+
+
+class Sums:
+    """The `laws` for some formulas. `fixed` has the keys, by rule and position of the variable."""
+
+    def __init__(self, encoder: Encoder, formulas: Sequence[Expr], stage: int) -> None:
+        self._encoder = encoder
+        self.laws: list[SumLaw] = []
+        self.fixed: dict[str, dict[int, Expr]] = {}
+        self._facts = [*dict.fromkeys(subterms(tuple(Ground(encoder.signature, formulas).facts)))]
+        for name, one in self._sums(formulas).items() if stage else ():
+            count = len(one.variables)
+            for outer in ((i,) for i in range(count)) if count > 1 else ():
+                self.laws.append(Regrouping(name, outer))
+                formulas = (*formulas, encoder.formula(closed(laws.regrouping(one, outer))))
+        sums = self._sums(formulas)
+        for factors, names in islice(self._combinations(sums, stage), _LAWS):
+            keys = self._keys([sums[name] for name in names])
+            for sign in (1, -1):
+                parts = tuple((sign * f, name) for f, name in zip(factors, names, strict=True))
+                self.laws.append(Comparison(parts, len(keys)))
+                self._fix(laws.comparison([(f, sums[name]) for f, name in parts], len(keys)), keys)
+
+    def _sums(self, formulas: Sequence[Expr]) -> dict[str, Sum]:
+        found = ((name, self._encoder.binders.get(name)) for name in smtlib.atoms(tuple(formulas)))
+        return {name: one for name, one in found if isinstance(one, Sum)}
+
+    def _combinations(
+        self, sums: dict[str, Sum], stage: int
+    ) -> Iterator[tuple[tuple[int, ...], tuple[str, ...]]]:
+        # A sum with parameters can be compared with itself.
+        names = [
+            name
+            for name, one in sums.items()
+            for _ in range(1 + bool(stage and free_in_order(one)))
+        ]
+        for factors in _FACTORS[stage]:
+            chosen = (combinations if len(factors) < 3 else permutations)(names, len(factors))
+            for some in dict.fromkeys(chosen):
+                sorts = {tuple(v.sort for v in sums[name].variables) for name in some}
+                if len(sorts) == 1 and [*some[1:]] == sorted(some[1:]):
+                    yield factors, some
+
+    def _keys(self, sums: Sequence[Sum]) -> list[tuple[Expr, ...]]:
+        """Return the closed terms that the variables are compared with, or that are read like them."""
+        encoder, functions = self._encoder, self._encoder.signature.functions
+        found: list[dict[Expr, None]] = [{} for _ in sums[0].variables]
+        for one in sums:
+            local = {v.name for v in (*one.variables, *free_in_order(one))}
+            for own, variable in zip(found, one.variables, strict=True):
+                for part in subterms((encoder.formula(one.body),)):
+                    if isinstance(part, str) or variable.name not in part[1:]:
+                        continue
+                    place = part.index(variable.name)
+                    if part[0] in ("=", "<="):
+                        other = part[3 - place]
+                        free = [a for a in smtlib.atoms(other) if a in local or a[0] == "x"]
+                        own |= {} if free else {other: None}
+                    elif part[0] in functions:
+                        own |= {x[place]: None for x in self._facts if x[0] == part[0]}
+        for own, variable in zip(found, sums[0].variables, strict=True):
+            if not own or (len(found) == 1 and variable.sort != INT):
+                rank = (), encoder.sort(variable.sort)
+                own |= {
+                    x: None for x in self._facts if isinstance(x, str) and functions.get(x) == rank
+                }
+        return [*islice(product(*found), _KEYS)]
+
+    def _fix(self, law: Term, keys: Sequence[tuple[Expr, ...]]) -> None:
+        rule = Ground(self._encoder.signature, [self._encoder.formula(closed(law))]).facts[-1]
+        terms = {f"k{i}_{j}": term for i, key in enumerate(keys) for j, term in enumerate(key)}
+        own = {i: terms[v.name] for i, v in enumerate(free_in_order(law)) if v.name in terms}
+        if own and isinstance(rule, str):
+            self.fixed[rule] = own
