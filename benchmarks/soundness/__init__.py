@@ -1,0 +1,1 @@
+"""Mutation testing of the compiler: see `__main__`."""
