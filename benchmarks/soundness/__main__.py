@@ -88,8 +88,9 @@ def verify(mutant: Mutant, spec: str, directory: Path, *more: str) -> tuple[int,
     )
     if done.stdout.strip():
         return done.returncode, json.loads(done.stdout)[0]
-    errors = [line for line in done.stderr.splitlines() if "error" in line]
-    return done.returncode, {"status": errors[0] if errors else done.stderr.strip()}
+    lines = [line.strip() for line in done.stderr.splitlines()]
+    errors = [line for line in lines if "error" in line or line.startswith("rejected:")]
+    return done.returncode, {"status": " ".join(errors[:2] or lines).split("spec.accord: ")[-1]}
 
 
 def outcome(mutant: Mutant, *, mutate: bool, check: bool) -> tuple[str, str]:
@@ -115,7 +116,18 @@ def outcome(mutant: Mutant, *, mutate: bool, check: bool) -> tuple[str, str]:
 
 def classified(code: int, report: Any) -> tuple[str, str]:
     """Return which check has caught a false proof, from the report of `verify --check`."""
-    return ("error", report["status"]) if code else ("survived", "")
+    status = report["status"]
+    if "check" not in report:
+        if status.startswith(("the proof checker (", "the proof checker refuses")):
+            return "rejected by the checker", status.partition("rejected: ")[2] or status
+        caught = status.endswith("is proved, but fails in the interpreter")
+        return (
+            ("caught by the interpreter", status.split(" is ")[0]) if caught else ("error", status)
+        )
+    if undecided := report["check"]["checker"]["undecided"]:
+        return "undecided by the checker", undecided[0]["name"]
+    reasons = (one["reason"] for one in report["check"]["interpreter"]["undecided"])
+    return ("error", status) if code else ("survived", next(reasons, ""))
 
 
 def main() -> int:
@@ -138,7 +150,7 @@ def main() -> int:
             every[file, name], mutate=not options.unmutated, check=not options.only_prove
         )
         totals["reverts" if file == "reverts" else "mutants", result] += 1
-        print(f"{file:8} {name:32} {result:24} {details}".rstrip(), flush=True)
+        print(f"{file:8} {name:32} {result:26} {details}".rstrip(), flush=True)
     for (group, result), count in sorted(totals.items()):
         print(f"{group}, {result}: {count}")
     return int(any(result in FAILURES for _, result in totals))
