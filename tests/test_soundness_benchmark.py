@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import ast
 
+import pytest
+from accordant.diagnostics import Source
+from accordant.interpreter import Machine, Spec, Upgrade, search
 from msgspec.structs import replace
 
 from benchmarks.soundness.__main__ import edited, mutants, outcome
@@ -23,3 +26,55 @@ def test_an_edit_that_does_not_apply_is_stale() -> None:
     mutant = MUTANTS["check", "index_from_end"]
     for edit in ("check/lists.py", "no such text", ""), ("check/gone.py", "x", ""):
         assert outcome(replace(mutant, edits=(edit,)), mutate=True, check=True)[0] == "stale"
+
+
+def spec_of(text: str) -> Spec:
+    return Spec(Source("spec.accord", text))
+
+
+@pytest.mark.parametrize(
+    ("file", "name", "claim"),
+    [
+        ("upgrade", "stop_loses_reliable", "positive"),
+        ("upgrade", "rollback_keeps_new_member", "durable status"),
+        ("reverts", "history_reads_migrated", "s"),
+        ("reverts", "shared_claim_reads_migrated", "s"),
+        ("reverts", "order_of_loop_over_set", "a_first"),
+        ("reverts", "index_in_initial_value", "PORTS[2]"),
+    ],
+)
+def test_the_interpreter_finds_the_violation(file: str, name: str, claim: str) -> None:
+    mutant = MUTANTS[file, name]
+    machine = Machine(spec_of(mutant.spec))
+    for old, mode in zip(mutant.previous, mutant.options, strict=True):
+        machine = Upgrade(spec_of(old), machine.spec, mode.removeprefix("--mode="))
+    violation = search(machine).violation
+    assert violation is not None
+    assert violation.claim.lstrip("`").startswith(claim)
+
+
+@pytest.mark.parametrize(
+    ("name", "mode", "old", "new"),
+    [
+        ("stop_loses_reliable", "stop", " reliable", ""),
+        ("rollback_keeps_new_member", "rollback", "status := Paused", "status := Waiting"),
+    ],
+)
+def test_a_repaired_upgrade_has_no_violation(name: str, mode: str, old: str, new: str) -> None:
+    mutant = MUTANTS["upgrade", name]
+    before, after = (spec_of(text.replace(old, new)) for text in (*mutant.previous, mutant.spec))
+    found = search(Upgrade(before, after, mode))
+    assert (found.violation, found.undecided) == (None, {})
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("file", "name", "expected"),
+    [
+        ("check", "pattern_inside_some", "caught by the interpreter"),
+        ("prove", "fact_key_without_thresholds", "rejected by the checker"),
+    ],
+)
+def test_a_mutant_is_caught(file: str, name: str, expected: str) -> None:
+    assert outcome(MUTANTS[file, name], mutate=True, check=True)[0] == expected
+    assert outcome(MUTANTS[file, name], mutate=False, check=False) == ("fails", "refuted")

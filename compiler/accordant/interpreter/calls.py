@@ -106,11 +106,10 @@ def _routine(
         names = {label: argument(frame) for label, argument in arguments}
         holds = scope.defined(Code(BOOL, body)).run
         state: State | None = frame.state
-        if frame.state.mixed:
-            raise Undecided("it reads a history across versions")
+        stored = frame.state.instance.stored
         while state is not None:
             state.instance.meter.spend(1)
-            yield attempt(holds, Frame(state, SHARED, names))
+            yield attempt(holds, Frame(stored(state) if stored else state, SHARED, names))
             state = state.previous
 
     if getattr(routine, "history", False):

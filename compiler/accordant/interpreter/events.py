@@ -45,14 +45,16 @@ def before(node: tree.BinaryExpression, scope: Scope) -> Code:
         a, b = next(first, None), next(second, None)
         return a is not None and b is not None and a.step < b.step
 
-    def ahead(first: Iterator[Copy], second: Iterator[Copy]) -> bool:
+    def ahead(first: Iterator[Copy], second: Iterator[Copy], ordered: bool) -> bool:
         others = list(second)
         pairs = [(a, b) for a in first for b in others if a.shares_link(b)]
-        if any(a.serial < b.serial and not a.is_unordered_with(b) for a, b in pairs):
+        if any(a.serial < b.serial and (ordered or not a.is_unordered_with(b)) for a, b in pairs):
             return True
-        if any(a.is_unordered_with(b) for a, b in pairs):
+        if not ordered and any(a.is_unordered_with(b) for a, b in pairs):
             raise Undecided("the order of a loop over a set")
         return False
 
     sides = [Code(ANY, occurrences(side, scope)) for side in (node.left, node.right)]
-    return combined(BOOL, ahead if getattr(node.left, "kind", "") == "pending" else earlier, *sides)
+    if getattr(node.left, "kind", "") != "pending":
+        return combined(BOOL, earlier, *sides)
+    return combined(BOOL, ahead, *sides, Code(BOOL, lambda f: f.state.instance.ordered_loops))

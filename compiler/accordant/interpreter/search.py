@@ -13,7 +13,7 @@ from accordant.interpreter.state import Instance, Meter, OutOfWork, State
 from accordant.interpreter.statements import Failed
 from accordant.interpreter.text import execution_text
 from accordant.interpreter.upgrades import Upgrade
-from accordant.interpreter.values import Type, Undecided, Value
+from accordant.interpreter.values import Type, Undecided, Undefined, Value
 
 _Taken = tuple[Step, list[Value]]
 """A step with its choices."""
@@ -99,6 +99,9 @@ class _Searcher:
                 self._execute(proposer, instance, taken)
             except _Violated as error:
                 violation = self._shrunk(instance, taken, error.args[0])
+            except Undefined as error:  # a step turns it into `Failed`
+                if self.assertions:
+                    violation = Violation(_assertion(Failed(error.span)), "in an initial value", 0)
             for span, reason in instance.open_assertions.items() if self.assertions else ():
                 self.undecided.setdefault(f"assertion at line {span.line}", reason)
         names = [claim.name for claim in self.claims]
@@ -114,6 +117,7 @@ class _Searcher:
         """Return a random instance, if one soon meets the assumptions."""
         specs = self.machine.specs
         instance = proposer.sizes(specs, self.meter)
+        instance.ordered_loops = True  # a claim has to hold in every order
         for _ in range(8):
             self.meter.spend(10)
             instance.constants = {"": {}}

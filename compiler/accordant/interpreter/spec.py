@@ -185,12 +185,20 @@ class Spec:
         sender, receiver = ([*found, *self.roles][0] for found in (senders, receivers))
         return self.named(sender), self.named(receiver)
 
+    def _links(self, message: str) -> list[str]:
+        """Return the words about a message's links: its own, then those of the network."""
+        own = [word.text for word in self.declared[message].links]
+        return own + [word.text for network in self.tree.networks for word in network.words]
+
     def order(self, message: str) -> str:
         """Return `fifo` or `at most once` for a message on such links, and otherwise nothing."""
-        own = [word.text for word in self.declared[message].links]
-        words = own + [word.text for network in self.tree.networks for word in network.words]
-        order = next((word for word in words if word != "reliable"), "")
+        order = next((word for word in self._links(message) if word != "reliable"), "")
         return "" if order == "unreliable" else order
+
+    def is_reliable(self, message: str) -> bool:
+        """Whether a message is declared, and `reliable`."""
+        words = self._links(message) if hasattr(self.declared.get(message), "links") else []
+        return next((word for word in words if word.endswith("reliable")), "") == "reliable"
 
 
 def handlers_of(role: tree.RoleDeclaration) -> list[tuple[str | None, tree.Handler]]:

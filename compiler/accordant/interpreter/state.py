@@ -56,6 +56,8 @@ class Instance:
     faulty: frozenset[int] = frozenset()
     clocks: dict[int, Fraction] = field(default_factory=dict)  # initial readings
     born: frozenset[int] = frozenset()  # in an upgrade, the nodes that start in the new version
+    stored: Callable[[State], State] | None = None  # in an upgrade, what old nodes really hold
+    ordered_loops: bool = False  # a loop over a set sends in the order in which it happens to run
     meter: Meter = field(default_factory=Meter)
     open_assertions: dict[Span, str] = field(default_factory=dict)  # why they were undecided
     finite: dict[object, list[Value] | None] = field(default_factory=dict)  # a cache of `domains`

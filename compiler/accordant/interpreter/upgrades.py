@@ -33,6 +33,7 @@ from accordant.interpreter.values import Undecided, Undefined, Value
 from accordant.syntax import tree
 
 _UNKNOWN = Undecided("it reads what the other version has written")
+_NO_VALUE = Undecided("it reads a value that its version cannot represent")
 
 
 class Mixed(NamedTuple):
@@ -59,20 +60,31 @@ class Upgrade(Machine):
                     if before != (variable.kind, constant_type(new, variable)):
                         raise Undecided(f"the constant `{variable.name.text}` changes its type")
         self._migrations: dict[tuple[str, str | None], Run] = {}
+        self._assigned: dict[tuple[str, str | None], set[str]] = {}
         for one in new.tree.migrations:
             if one.kind == "upgrade" or mode == "rollback":
                 target, source = (new, old) if one.kind == "upgrade" else (old, new)
                 role_ = target.roles[one.role] if one.role else None
                 scope = Scope(target, role_, formula=role_ is None, other=source)
                 self._migrations[one.kind, one.role] = block(one.body, scope)
+                self._assigned[one.kind, one.role] = scope.uses
 
     def claims(self) -> Iterator[Claim]:
-        """Yield the new version's safety claims. With a full stop they hold from then on."""
+        """Yield the new version's safety claims. With a full stop they hold from then on.
+
+        Without one, a claim that both versions have also holds of what old nodes store.
+        """
+        olds = {claim.name for claim in self.old.claims() if claim.kind == "safety"}
         for claim in self.new.claims():
             if claim.kind in ("safety", "linearizable"):
 
                 def holds(state: State, claim: Claim = claim) -> bool:
-                    return (self.mode == "stop" and state.mixed.stop is None) or claim.holds(state)
+                    if self.mode == "stop":
+                        return state.mixed.stop is None or claim.holds(state)
+                    shared = claim.name in olds and (claim.kind, claim.about) == ("safety", "state")
+                    return claim.holds(state) and (
+                        not shared or claim.holds(self._as_stored(state))
+                    )
 
                 yield replace(claim, holds=holds)
 
@@ -82,6 +94,7 @@ class Upgrade(Machine):
 
     def initial(self, instance: Instance) -> State:
         """Return the initial state. Without a stop, some nodes may start in the new version."""
+        instance.stored = self._as_stored
         older, state = self.old.initial(instance), self.new.initial(instance)
         born = frozenset() if self.mode == "stop" else instance.born
         older.mixed, state.mixed = Mixed(None, born), Mixed(older, born)
@@ -153,7 +166,8 @@ class Upgrade(Machine):
                 (step.peer, step.node, *step.arguments),
                 view.events.get(("sent", step.name), ()),
             )
-            if not self.spec.order(step.name) and all(e.step < stop for e in sent if e.row == row):
+            durable = self.spec.order(step.name) or self.old.spec.is_reliable(step.name)
+            if not durable and all(e.step < stop for e in sent if e.row == row):
                 raise Impossible("the message was lost in the stop")
         source = machine.take(view, step, choose)
         other, target = (self.old, older) if machine is self.new else (self.new, state)
@@ -227,6 +241,25 @@ class Upgrade(Machine):
                 stored[own.name.text] = _carried(values[own.name.text], own, old, variable, new)
         return stored
 
+    def _as_stored(self, state: State) -> State:
+        """Return a state in which a variable that keeps its name and type is not migrated yet."""
+        if state.mixed.older is None:
+            raise Undecided("the old version reads a history")
+        (old, new), view = self.specs, replace(state, variables=dict(state.variables))
+        for node in set(self._nodes(state.instance)) - state.mixed.upgraded:
+            state.instance.meter.spend(1)
+            role = self.role_of(state.instance, node)
+            before, stored = old.roles[role.name.text], self._stored(state, node, role)
+            for variable in role.variables:
+                if own := named(before.variables, variable.name.text):
+                    alike = old.type(own.type) == new.type(variable.type)
+                    if not alike or (own.kind == "ghost") != (variable.kind == "ghost"):
+                        stored[own.name.text] = _UNKNOWN
+            if not all(named(role.states, one.name.text) for one in before.states):
+                stored[STATE] = _UNKNOWN
+            view.variables[node] = state.variables[node] | stored
+        return view
+
     def _migrated(self, state: State, node: int, kind: str) -> dict[str, Value]:
         """Return a node's variables after its upgrade or rollback."""
         pairs = [(self.old, state.mixed.older), (self.new, state)]
@@ -237,12 +270,12 @@ class Upgrade(Machine):
         for variable in role.variables:
             name, own = variable.name.text, named(before.variables, variable.name.text)
             if own is None or (own.kind == "ghost") != (variable.kind == "ghost"):
-                if variable.kind == "ghost" and target.variables[node][name] is _UNKNOWN:
+                if variable.kind == "ghost" and isinstance(target.variables[node][name], Undecided):
                     result[name] = _UNKNOWN
             elif pauses or "volatile" not in (own.kind, variable.kind):
                 result[name] = _carried(values[name], own, mine.spec, variable, other.spec)
         if before.states and (pauses or (before.durable_state and role.durable_state)):
-            result[STATE] = values[STATE] if named(role.states, values[STATE]) else _UNKNOWN
+            result[STATE] = values[STATE] if named(role.states, values[STATE]) else _NO_VALUE
         for timer in role.timers if pauses else ():
             name = f"timer {timer.name.text}"
             if name in values:
@@ -267,12 +300,20 @@ class Upgrade(Machine):
         if view.get(node, PHASE) not in (("up",) if role.stops else ("up", "down")):
             raise Impossible("the node is not running")
         values = self._migrated(state, node, kind)
+        if kind == "rollback":  # that the old version can represent what it keeps is a claim
+            assigned = self._assigned.get((kind, role.name.text))
+            for one in role.variables:
+                kept = one.kind != "ghost" and f"assigns {one.name.text}" not in (assigned or ())
+                if kept and values.get(one.name.text) is _NO_VALUE:
+                    raise Failed(one.span)
+            if assigned is None and role.states and values[STATE] is _NO_VALUE:
+                raise Failed(named(role.states, state.get(node, STATE)).name.span)
         if kind == "upgrade" and state.previous is not None:
             # A step property compares with the values that the old node stores.
             state.previous = replace(state.previous, variables=dict(state.previous.variables))
             durable = {v.name.text for v in role.variables if v.kind != "volatile"}
             for name, value in self._stored(state, node, role).items():
-                if name in durable and value is not _UNKNOWN:
+                if name in durable and not isinstance(value, Undecided):
                     state.previous.put(node, name, value)
         (state if kind == "upgrade" else older).variables[node] = values
         state.mixed = Mixed(older, upgraded ^ {node}, stop)
@@ -320,7 +361,7 @@ def _carried(
     try:
         return convert(value, source, target, other) if converts(source, target) else _UNKNOWN
     except Unconvertible:
-        return _UNKNOWN
+        return _NO_VALUE
 
 
 def _share_events(mine: Spec, source: State, other: Spec, target: State) -> None:
