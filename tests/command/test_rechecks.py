@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from dataclasses import replace
 from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 
@@ -234,12 +233,11 @@ def test_a_missing_obligation_is_rejected_and_an_omitted_claim_undecided():
     assert (result.code, "undecided: one_value: " in result.out) == (3, True)
 
 
-def test_no_obligation_is_no_pass(monkeypatch):
+def test_a_spec_without_claims_does_not_pass(monkeypatch):
+    Path("once.accord").write_text(ONCE[: ONCE.index("safety")])
+    assert "not written: the spec has no safety claim" in run(*CERTIFY).out
+    monkeypatch.setattr(rechecks, "missing", lambda *arguments: "")
     run(*CERTIFY)
-    from accordant.api import check_proof
-
-    real = check_proof.check_certificate
-    monkeypatch.setattr(check_proof, "check_certificate", lambda *a: replace(real(*a), parts={}))
     assert run(*CHECK).code == 4
 
 

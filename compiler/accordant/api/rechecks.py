@@ -29,7 +29,7 @@ from accordant.report.text import rechecks as wording
 from accordant.verdict import Report
 
 if TYPE_CHECKING:
-    from accordant.api.upgrades import Checked as Upgrade
+    from accordant.api.upgrade_verdicts import Checked as Upgrade
 
 
 class Contradicted(InternalError):
@@ -96,8 +96,8 @@ def _certify(
     return certify(
         one,
         report,
-        Options(until, jobs, store and store.confirmed),
-        store and Cache(store.directory),
+        Options(until, jobs, store.confirmed if store else None),
+        Cache(store.directory) if store else None,
         list(zip(upgrade.plan.old, upgrade.old, strict=True)) if upgrade and proved else (),
         proved,
         lambda part, done, total: call.advance(done, total, f"checking the proof ({part})"),
