@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import TypeAlias
+from typing import Literal, TypeAlias
 
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.instances import Ground
 from accordant.proofcheck.smtlib import Expr
+
+Lists: TypeAlias = Literal["order", "positions", "all"]
 
 
 @dataclass(frozen=True)
@@ -52,6 +54,23 @@ class Clauses:
                         for c in self._clauses(atom)
                     )
 
+    def keep(self, lists: Lists) -> None:
+        """Drop the laws of lists that are not needed for their prefix order, or for positions."""
+
+        def is_needed(law: Clause) -> bool:
+            if lists == "order":
+                names = smtlib.atoms(law.literals)
+                return not has_witness(law.literals) and not any(
+                    x.startswith("|$at ") for x in names
+                )
+            sorts = [self.sorts[variable] for variable in self.variables(law.literals)]
+            compares = any(x[0] == "=" and {*x[1:]} <= self.sorts.keys() for x in law.literals)
+            is_transitive = len(sorts) == 3 and len({*sorts}) == 1
+            return not is_transitive and not (compares and has_witness(law.literals))
+
+        if lists != "all":
+            self.all = [clause for clause in self.all if not clause.is_law or is_needed(clause)]
+
     def variables(self, expr: Expr) -> list[str]:
         """Return the variables in a term."""
         return [name for name in smtlib.atoms(expr) if name in self.sorts]
@@ -93,6 +112,11 @@ class Clauses:
                             )
                             return self._solved(Clause(*map(tuple, parts)))
         return clause
+
+
+def has_witness(term: Expr) -> bool:
+    """Whether a Skolem function occurs."""
+    return any(name.startswith("|some") for name in smtlib.atoms(term))
 
 
 def _head(expr: Expr) -> str:

@@ -5,17 +5,18 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.certify.clauses import Clauses
+from accordant.certify.clauses import Clauses, Lists
 from accordant.certify.drafts import COROLLARY, Draft
 from accordant.certify.matching import as_hints, matched
 from accordant.certify.models import Refinement
 from accordant.certify.sums import Sums
 from accordant.certify.triggers import Tactic
+from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.model.term import Sum, symbols_of
 from accordant.proofcheck import smtlib
@@ -30,27 +31,30 @@ _BUILT_IN: Final = (": irreflexive", ": transitive", ": total")
 _CONSTRUCTORS: Final = ("unit", "entry", "+", "slice", "prefix")
 
 
-@dataclass(frozen=True)
-class _Attempt:
+class _Attempt(NamedTuple):
     """E-matching by a tactic, or so much work of model-based instantiation.
 
-    `wide`: with all axioms. `sums`: the stage of the laws about sums.
+    `lists`: the laws of lists to use. `wide`: with all axioms. `sums`: the stage of the laws about sums.
     """
 
     how: Tactic | int
+    lists: Lists = "all"
     wide: bool = False
     sums: int = 0
     seed: int = 0
 
 
 _ATTEMPTS: Final = (
-    _Attempt(Tactic(300_000, witnesses=False)),
-    _Attempt(Tactic(500_000)),
+    _Attempt(Tactic(300_000, witnesses=False), "order"),
+    _Attempt(Tactic(500_000), "order"),
+    _Attempt(Tactic(500_000), "positions"),
+    _Attempt(Tactic(500_000, backward=True), "positions"),
+    _Attempt(300_000, "order"),
     _Attempt(300_000),
+    _Attempt(Tactic(1_000_000, depth=20), "positions", seed=1),
     _Attempt(Tactic(2_000_000, backward=True), wide=True),
     _Attempt(1_500_000, wide=True, sums=1, seed=1),
-    _Attempt(Tactic(8_000_000, depth=20), seed=1),
-    _Attempt(5_000_000, seed=2),
+    _Attempt(3_000_000, "order", seed=2),
 )
 
 
@@ -78,7 +82,10 @@ class Finder:
         has_sums = any(isinstance(encoder.binders.get(n), Sum) for n in smtlib.atoms(formulas))
         if self.solver == "cvc5":  # it seldom needs instances, and with them any solver will do
             yield core
-        for attempt in _ATTEMPTS:
+        has_lists = any(isinstance(of, ListSort) for of in encoder.collections.values())
+        for attempt in dict.fromkeys(
+            a if has_lists else a._replace(lists="all") for a in _ATTEMPTS
+        ):
             if time.monotonic() >= until or (has_sums and isinstance(attempt.how, Tactic)):
                 continue
             if found := self._searched(obligation, encoder, core, attempt, has_sums, until):
@@ -125,6 +132,7 @@ class Finder:
             evidence, fixed = replace(evidence, laws=tuple(sums.laws)), sums.fixed
         query = encoder.query(obligation, evidence)
         clauses = Clauses(Ground(signature, query.formulas), Ground(signature, query.laws), fixed)
+        clauses.keep(attempt.lists)
         if isinstance(attempt.how, Tactic):
             found = matched(signature, clauses, attempt.how, attempt.seed, until)
         else:

@@ -27,6 +27,7 @@ def matched(
     solver.set(timeout=int(min(max(1.0, 1000 * (until - time.monotonic())), 2**31)))
     solver.set(rlimit=tactic.budget, random_seed=seed, auto_config=False, mbqi=False)
     solver.set("qi.lazy_threshold", float(tactic.depth), "arith.solver", 2)
+    solver.set("relevancy", 0 if tactic.backward else 2)
     solver.from_string(signature.script(formulas, ground=True))
     if solver.check() != z3.unsat:
         return None
@@ -94,9 +95,9 @@ class _Reader:
 
     def _converted(self, term: Any) -> Iterator[Expr]:
         name, parts = term.decl().name(), term.children()
-        if z3.is_int_value(term):
-            yield smtlib.number(term.as_long())
-        elif z3.is_bool(term):
+        if name == "Int":
+            yield smtlib.number(int(z3.Z3_get_numeral_string(term.ctx.ref(), term.ast)))
+        elif term.sort().name() == "Bool":
             yield from (name,) if name in ("true", "false") else ("true", "false")
         elif term.decl().kind() == z3.Z3_OP_ITE:
             yield from (*self._cases(parts[1]), *self._cases(parts[2]))

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import z3
 
-from accordant.certify.clauses import Clauses, Instance
+from accordant.certify.clauses import Clauses, Instance, has_witness
 from accordant.certify.joins import Evaluator, Joins, subterms
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.smtlib import Expr, Signature
@@ -39,7 +39,7 @@ class Refinement:
         self._signature, self._clauses = signature, clauses
         self._rules = [clause for clause in clauses.all if clauses.variables(clause.literals)]
         self._delays = {
-            clause: _DELAY * (clause.is_law and "|some" in smtlib.text(clause.literals))
+            clause: _DELAY * (clause.is_law and has_witness(clause.literals))
             for clause in self._rules
         }
         self._solver = z3.SimpleSolver(ctx=z3.Context())

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from itertools import islice, product
 from typing import Final
 
-from accordant.certify.clauses import Clause, Clauses
+from accordant.certify.clauses import Clause, Clauses, has_witness
 from accordant.certify.joins import subterms
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.smtlib import Expr, Signature
@@ -24,7 +24,8 @@ _TRIGGERS: Final = 12
 class Tactic:
     """How Z3 tries; `budget` counts its steps.
 
-    With `witnesses`, these are noticed. `backward`: conclusions are triggers too. `depth` limits
+    With `witnesses`, these are noticed. `backward`: conclusions are triggers too, and terms
+    that a model does not need. `depth` limits
     the generations of terms.
     """
 
@@ -48,13 +49,12 @@ class Triggers:
             body = smtlib.joined("or", clause.literals)
             values = [x for x in dict.fromkeys(subterms((body,))) if self._is_value(x)]
             yield from (self._noticed(x) for x in values if not variables(x))
-            witnesses = [x for x in values if variables(x) and _has_witness(x[0])]
-            yield self._quantified(f"q{number}", clause, body, 3 if witnesses else 1)
+            witnesses = [x for x in values if variables(x) and has_witness(x[0])]
+            weight = 3 if witnesses and not clause.is_law else 1
+            yield self._quantified(f"q{number}", clause, body, weight)
             for witness in witnesses if self._tactic.witnesses and not clause.is_law else ():
                 own = set(variables(witness))
-                rest = [
-                    x for x in clause.literals if own >= {*variables(x)} and not _has_witness(x)
-                ]
+                rest = [x for x in clause.literals if own >= {*variables(x)} and not has_witness(x)]
                 noticing = Clause((*rest, self._noticed(witness)))
                 yield self._quantified(
                     "notice", noticing, smtlib.joined("or", noticing.literals), 3
@@ -66,6 +66,8 @@ class Triggers:
         if not (variables := self._clauses.variables(body)):
             return body
         hints: list[Expr] = [":qid", name, ":weight", str(weight)]
+        if name == "notice" and self._is_pattern(witness := clause.literals[-1][1]):
+            hints += ":pattern", (witness,)
         for trigger in islice(self._triggers(clause, variables), _TRIGGERS):
             hints += ":pattern", trigger
         bound = tuple((variable, self._clauses.sorts[variable]) for variable in variables)
@@ -90,7 +92,7 @@ class Triggers:
 
     def _triggers(self, clause: Clause, variables: list[str]) -> Iterator[Expr]:
         terms = dict.fromkeys(subterms(clause.literals))
-        patterns = [x for x in terms if self._is_pattern(x) and not _has_witness(x)]
+        patterns = [x for x in terms if self._is_pattern(x) and not has_witness(x)]
         if (law := self._of_law(variables, patterns)) is not None and clause.is_law:
             yield from law
             return
@@ -103,14 +105,12 @@ class Triggers:
             for variable in (v for v in variables if v not in smtlib.atoms(tuple(start))):
                 reads = [x for x in patterns if variable in x and self._is_value(x)]
                 is_index = reads and self._clauses.sorts[variable] == "Int"
-                choices.append([self._noticed(variable), *(reads if is_index else ())])
+                reads = [x for x in reads if is_index]
+                only = reads and (clause.is_law or not self._tactic.backward)
+                choices.append(reads if only else [self._noticed(variable), *reads])
             yield from (tuple(dict.fromkeys((*start, *some))) for some in product(*choices))
 
     def _of_law(self, variables: list[str], patterns: list[Expr]) -> list[Expr] | None:
         """Return the terms that have all variables: a law is about those that occur anyway."""
         whole: list[Expr] = [(x,) for x in patterns if {*variables} <= smtlib.atoms(x).keys()]
         return whole or None
-
-
-def _has_witness(term: Expr) -> bool:
-    return any(name.startswith("|some") for name in smtlib.atoms(term))

@@ -182,7 +182,9 @@ class Pairing:
         for way in (*new.channels, *old.channels):
             ends = way.sender, way.receiver
             ways[ends] = ways.get(ends, True) and way.broadcast_only
-        return replace(merged, channels=tuple(checked.Channel(*e, b) for e, b in ways.items()))
+        channels = tuple(checked.Channel(*ends, only) for ends, only in ways.items())
+        # An outbox outlasts a stop, also if the new version no longer uses one.
+        return replace(merged, channels=channels, reliable=new.reliable or old.reliable)
 
     def _conflict(self, old: _Event, new: _Event) -> Incompatible | None:
         if _order(old) != _order(new):
