@@ -1,0 +1,145 @@
+"""Compares what the engines say of one case."""
+
+from __future__ import annotations
+
+import tempfile
+import time
+import traceback
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from accordant.cache import Cache
+from accordant.finite.evaluate import evaluate
+from accordant.frontend import Compiled
+from accordant.model.system import Requested
+from accordant.prove.solve import solve
+from accordant.upgrade import Composed
+from accordant.upgrade.losses import exact
+from accordant.verdict import Proved
+
+from tests.fuzz.cases import FAMILY, Crash, case
+from tests.fuzz.proofs import Quick, key_of, upgrade_is_proved
+from tests.fuzz.walks import Evaluated, evaluated, walks
+
+SECONDS = 0.04
+"""The prover's time for an obligation. Running out of it leaves a claim open, and no more."""
+
+
+@dataclass
+class Outcome:
+    """What came of one seed. Each of the `findings` is a bug in some engine."""
+
+    seed: int
+    kind: str = ""
+    text: str = ""
+    counts: Counter[str] = field(default_factory=Counter)
+    findings: list[str] = field(default_factory=list)
+
+    @contextmanager
+    def timed(self, part: str) -> Iterator[None]:
+        start = time.process_time()
+        yield
+        self.counts[f"ms {part}"] += round(1000 * (time.process_time() - start))
+
+
+def examine(seed: int, seconds: float = SECONDS) -> Outcome:
+    """Return all opinions on the case of a seed. An exception is a finding too."""
+    outcome = Outcome(seed)
+    try:
+        with outcome.timed("generating"):
+            found = case(seed)
+        outcome.kind, outcome.text = found.kind, found.text
+        comparison = Comparison(outcome, seconds)
+        if found.kind == "single":
+            comparison.spec(found.specs[0])
+        elif found.kind == "edit":
+            comparison.edit(*found.specs)
+        else:
+            comparison.upgrade(found.composed)
+    except TimeoutError:
+        outcome.counts["given up"] += 1
+    except Exception as error:
+        if isinstance(error, Crash):
+            outcome.text = error.args[0]
+        outcome.findings.append(f"internal error: {traceback.format_exc()}")
+    return outcome
+
+
+class Comparison:
+    def __init__(self, outcome: Outcome, seconds: float) -> None:
+        self.seed, self.seconds, self.timed = outcome.seed, seconds, outcome.timed
+        self.counts, self.find = outcome.counts, outcome.findings.append
+
+    def spec(self, spec: Compiled, cache: Cache | None = None) -> Quick:
+        model = spec.model
+        with self.timed("evaluator"):
+            # The family's executions are in the instance that its near misses were seen in.
+            seen = evaluated(model, walks(model, self.seed // FAMILY, 4))
+        with self.timed("prover"):
+            proof = Quick(model, cache, self.seconds, seen.refuted, later=self.seed % 4 == 0)
+            report = proof.report()
+        proved = {p.property.name for p in report.properties if p.status == "proved"}
+        inductive = {a.obligation.name for a in proof.answers if a.obligation.name in a.core}
+        false = {name for name, _ in seen.refuted}
+        self.counts.update(
+            {
+                "claims proved": len(proved),
+                "claims proved by induction": len(proved & inductive),
+                "claims not proved": len(report.properties) - len(proved),
+                "claims violated": len(false),
+                "facts proved": len(proof.axioms),
+                "facts not proved": len(model.facts) - len(proof.axioms),
+            }
+        )
+        self._against_evaluator(proof, proved, seen)
+        return proof
+
+    def _against_evaluator(self, proof: Quick, proved: set[str], seen: Evaluated) -> None:
+        leaning = {key_of(obligation): frozenset[str]() for obligation in proof.work.untouched}
+        for answer in proof.answers:
+            if isinstance(answer.outcome, Proved):
+                leaning[key_of(answer.obligation)] = answer.leans_on
+        for key, excuses in seen.refuted.items():
+            self.counts["obligations with a counterexample"] += 1
+            wrong = key[0] in proved or (key in leaning and not leaning[key] & excuses)
+            if wrong and seen.is_real(proof.model, key):
+                self.find(f"false proof: the evaluator violates {key}")
+        for fact in proof.axioms:
+            if not all(evaluate(fact.formula, trace.states[0], {}) for trace in seen.traces):
+                self.find(f"false proof: the evaluator violates the fact {fact.name}")
+
+    def edit(self, first: Compiled, second: Compiled) -> None:
+        """Verify a spec with the cache that another has left, and prove again what that answers."""
+        with tempfile.TemporaryDirectory() as directory:
+            cache = Cache(Path(directory))
+            with self.timed("prover"):
+                before = Quick(first.model, cache, self.seconds)
+                before.report()
+            warm = self.spec(second, cache)
+        reused = [a.task for a in warm.answers if a.outcome == Proved("cache")]
+        self.counts["obligations from the cache"] += len(reused)
+        with self.timed("prover"):
+            cold = solve(replace(warm.work, tasks=tuple(reused)), timeout=60)
+        for answer in cold:
+            if not isinstance(answer.outcome, Proved):
+                self.find(f"stale cache: only a warm one proves {key_of(answer.obligation)}")
+
+    def upgrade(self, composed: Composed) -> None:
+        with self.timed("upgrades"):
+            stops = {
+                action.name
+                for action in composed.model.actions
+                if isinstance(action.trigger, Requested)
+                and action.trigger.request == composed.steps[-1].stop
+            }
+            model = exact(composed.model, stops)
+            seen = evaluated(model, walks(model, self.seed, 4, 10))
+            proved = upgrade_is_proved(composed, 12 * self.seconds)
+        self.counts[f"upgrades {'proved' if proved else 'not proved'}"] += 1
+        self.counts["upgrades violated"] += bool(seen.refuted)
+        for key in seen.refuted if proved else ():
+            if seen.is_real(model, key):
+                self.find(f"false proof: the evaluator violates {key} in the upgrade")

@@ -1,0 +1,97 @@
+"""Look for false proofs in many tiny random specs:
+
+    python -m tests.fuzz.run 0 20000 --results FILE
+
+Each seed's outcome is appended to the file as a line of JSON, and seeds that it has are skipped, so
+a run can be resumed. The exit code is 1 if there is a finding. Without a file nothing is kept, and
+`python -m tests.fuzz.run SEED 1` reproduces a finding.
+"""
+
+from __future__ import annotations
+
+import argparse
+import gc
+import json
+import os
+import re
+import sys
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+
+from tests.end_to_end.many import limited
+from tests.fuzz.opinions import Outcome, examine
+
+LONGEST = 5
+"""Seconds of processor time after which a spec is given up."""
+
+FEATURES = {
+    "integers": r"\bint\b",
+    "sums and sizes": r"\b(sum|size)\(",
+    "sets": r"\bset ",
+    "maps": r"\bmap ",
+    "lists": r"\blist ",
+    "options": r"\boption ",
+    "enums": r"^enum",
+    "records": r"^record",
+    "unions": r"^union",
+    "ordered types and counters": r"^(ordered|counter)",
+    "functions": r"function ",
+    "a function called twice": r"\b([fh])\((?s:.*)\b\1\((?s:.*)\b\1\(",
+    "nested calls": r"\b[fh]\([^()]*\b[fh]\(",
+    "list indexes": r"\b([uv]): list(?s:.*)\b\1\[[^:\]]+\]",
+    "extremes of collections": r"default=|\b(max|min)\(([uv]|\(.* for .*\))\)",
+    "quorums and facts": r"^quorum",
+    "messages": r"^message",
+    "links": r"(fifo|at most once)$",
+    "order of events": r"repeated\(| before ",
+    "clocks": r"^clocks",
+    "crashes that lose state": r"^role N( single)?:(?s:.*)^    [uv]:",
+    "crash-stop and recovery": r" stops:|on recover",
+    "ghosts and histories": r"^(ghost|history)",
+    "assertions": r"assert ",
+    "step properties": r"^(safety|invariant).*old\(",
+    "migrations": r"on upgrade",
+}
+
+
+def totals(outcomes: Iterable[Outcome]) -> Counter[str]:
+    found = Counter[str]()
+    for outcome in outcomes:
+        found.update(outcome.counts)
+        found.update({"specs": 1, f"specs: {outcome.kind}": 1, "findings": len(outcome.findings)})
+        found.update(
+            f"with {f}" for f, re_ in FEATURES.items() if re.search(re_, outcome.text, re.M)
+        )
+    return found
+
+
+def main(arguments: list[str]) -> int:
+    """Return the exit code."""
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("first", type=int, help="the first seed")
+    parser.add_argument("count", type=int, help="how many specs")
+    parser.add_argument("--results", type=Path, default=Path(os.devnull))
+    given = parser.parse_args(arguments)
+    seeds, done = range(given.first, given.first + given.count), dict[int, Outcome]()
+    with given.results.open("a+", encoding="utf-8") as results:
+        results.seek(0)
+        for outcome in (Outcome(**json.loads(line)) for line in results):
+            done[outcome.seed] = replace(outcome, counts=Counter(outcome.counts))
+        gc.freeze()
+        gc.set_threshold(200_000)  # as in a command
+        for seed in (seed for seed in seeds if seed not in done):
+            with limited(LONGEST):
+                outcome = done[seed] = examine(seed)
+            print(json.dumps(vars(outcome)), file=results, flush=True)
+            if outcome.findings:
+                print(outcome.text, *outcome.findings, sep="\n", flush=True)
+    counts = totals(done[seed] for seed in seeds)
+    for name, number in sorted(counts.items()):
+        print(f"{number:10,} {name}")
+    return 1 if counts["findings"] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
