@@ -21,11 +21,8 @@ from accordant.upgrade.losses import exact
 from accordant.verdict import Proved
 
 from tests.fuzz.cases import FAMILY, Crash, case
-from tests.fuzz.proofs import Quick, key_of, upgrade_is_proved
+from tests.fuzz.proofs import Quick, QuickUpgrade, hasty, key_of
 from tests.fuzz.walks import Evaluated, evaluated, walks
-
-SECONDS = 0.04
-"""The prover's time for an obligation. Running out of it leaves a claim open, and no more."""
 
 
 @dataclass
@@ -45,14 +42,14 @@ class Outcome:
         self.counts[f"ms {part}"] += round(1000 * (time.process_time() - start))
 
 
-def examine(seed: int, seconds: float = SECONDS) -> Outcome:
+def examine(seed: int) -> Outcome:
     """Return all opinions on the case of a seed. An exception is a finding too."""
     outcome = Outcome(seed)
     try:
         with outcome.timed("generating"):
             found = case(seed)
         outcome.kind, outcome.text = found.kind, found.text
-        comparison = Comparison(outcome, seconds)
+        comparison = Comparison(outcome)
         if found.kind == "single":
             comparison.spec(found.specs[0])
         elif found.kind == "edit":
@@ -69,8 +66,8 @@ def examine(seed: int, seconds: float = SECONDS) -> Outcome:
 
 
 class Comparison:
-    def __init__(self, outcome: Outcome, seconds: float) -> None:
-        self.seed, self.seconds, self.timed = outcome.seed, seconds, outcome.timed
+    def __init__(self, outcome: Outcome) -> None:
+        self.seed, self.timed = outcome.seed, outcome.timed
         self.counts, self.find = outcome.counts, outcome.findings.append
 
     def spec(self, spec: Compiled, cache: Cache | None = None) -> Quick:
@@ -78,8 +75,8 @@ class Comparison:
         with self.timed("evaluator"):
             # The family's executions are in the instance that its near misses were seen in.
             seen = evaluated(model, walks(model, self.seed // FAMILY, 4))
-        with self.timed("prover"):
-            proof = Quick(model, cache, self.seconds, seen.refuted, later=self.seed % 4 == 0)
+        with self.timed("prover"), hasty(self.seed, seen.refuted):
+            proof = Quick(model, cache, seen.refuted)
             report = proof.report()
         proved = {p.property.name for p in report.properties if p.status == "proved"}
         inductive = {a.obligation.name for a in proof.answers if a.obligation.name in a.core}
@@ -115,14 +112,13 @@ class Comparison:
         """Verify a spec with the cache that another has left, and prove again what that answers."""
         with tempfile.TemporaryDirectory() as directory:
             cache = Cache(Path(directory))
-            with self.timed("prover"):
-                before = Quick(first.model, cache, self.seconds)
-                before.report()
+            with self.timed("prover"), hasty(self.seed):
+                Quick(first.model, cache).report()
             warm = self.spec(second, cache)
         reused = [a.task for a in warm.answers if a.outcome == Proved("cache")]
         self.counts["obligations from the cache"] += len(reused)
         with self.timed("prover"):
-            cold = solve(replace(warm.work, tasks=tuple(reused)), timeout=60)
+            cold = solve(replace(warm.work, tasks=tuple(reused)))
         for answer in cold:
             if not isinstance(answer.outcome, Proved):
                 self.find(f"stale cache: only a warm one proves {key_of(answer.obligation)}")
@@ -137,7 +133,8 @@ class Comparison:
             }
             model = exact(composed.model, stops)
             seen = evaluated(model, walks(model, self.seed, 4, 10))
-            proved = upgrade_is_proved(composed, 12 * self.seconds)
+            with hasty(self.seed, seen.refuted):
+                proved = QuickUpgrade(composed).decide(0).proved
         self.counts[f"upgrades {'proved' if proved else 'not proved'}"] += 1
         self.counts["upgrades violated"] += bool(seen.refuted)
         for key in seen.refuted if proved else ():

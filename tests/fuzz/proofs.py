@@ -1,73 +1,110 @@
-"""The prover's opinion: the product's own pipelines, without searches and with little patience."""
+"""The prover's opinion: the product's own pipelines, without searches and with few attempts.
+
+Effort is limited in attempts and solver steps, so a seed has the same outcome on a busy machine.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
+from itertools import islice
+from random import Random
+from typing import Any
+from unittest.mock import patch
 
+import z3
 from accordant.api.upgrade_proof import Attempt, _Proof
 from accordant.cache import Cache
-from accordant.deadline import OutOfTime, budget
 from accordant.model.system import Model
+from accordant.prove.direct_attempts import DirectProver
+from accordant.prove.hints import HintedProver
+from accordant.prove.houdini import Houdini
 from accordant.prove.obligations import Obligations, Task
-from accordant.prove.prover import Effort
-from accordant.prove.solve import NOT_ASKED, Answer, solve
+from accordant.prove.prover import Effort, Finding, Prover
+from accordant.prove.solve import Answer, solve
 from accordant.prove.verify import VerifyOptions, _settled, _Verification
 from accordant.upgrade import Composed
-from accordant.verdict import Obligation, ObligationResult, Proved
+from accordant.verdict import Obligation, ObligationResult
 
 from tests.fuzz.walks import Key
+
+OPTIONS = VerifyOptions(search=False, instances=False, vacuity=False)
+
+_STEPS, _WORK = 60_000, 1_500
+"""The budgets of an attempt by Z3, and of one by the prover's own instantiation."""
 
 
 def key_of(obligation: Obligation) -> Key:
     return obligation.name, obligation.action and obligation.action.name
 
 
-class Quick(_Verification):
-    """A verification with about so many `seconds` for each obligation, and no second turn.
+@contextmanager
+def hasty(seed: int, refuted: Collection[Key] = ()) -> Iterator[None]:
+    """Let the prover make only its first two attempts.
 
-    Of a claim that is `refuted`, only an obligation with a counterexample is tried. All its attempts
-    should fail, so time runs out among the first; with `later` it begins at the next greater effort.
+    Every attempt must fail on an obligation that is `refuted`. It gets two random ones instead.
     """
+    random, turns, tried = Random(seed), range(2), 0
 
-    def __init__(
-        self,
-        model: Model,
-        cache: Cache | None,
-        seconds: float,
-        refuted: Collection[Key] = (),
-        later: bool = False,
-    ) -> None:
-        options = VerifyOptions(
-            timeout=20 * seconds, cache=cache, search=False, instances=False, vacuity=False
-        )
-        super().__init__(model, options, lambda *_: None, lambda _: None, {})
-        self.seconds, self.refuted, self.later = seconds, refuted, later
+    class Direct(DirectProver):
+        def _attempts(self, *given: Any) -> Iterator[Any]:
+            attempts = list(islice(super()._attempts(*given), 7))
+            if attempts and turns.start < 8:
+                hypotheses, tactic = attempts[turns.start % len(attempts)]
+                yield hypotheses, tactic._replace(budget=_STEPS)
+
+    class Hasty(HintedProver):
+        def _over(self, theory: Any) -> Prover:
+            return Hasty(theory, self._seed)
+
+        def prove(self, task: Task, effort: Effort, *rest: Any) -> Finding:
+            nonlocal turns, tried
+            first = 0
+            if key_of(task.obligation) in refuted:
+                first, effort = random.choice((0, random.randrange(12))), "short"
+            turns, tried = range(first, first + 2 - (self._direct is not None)), 0
+            try:
+                return super().prove(task, effort, *rest)
+            finally:
+                tried = 0
+
+        def _try(self, task: Task, attempt: Any, seconds: float) -> Any:
+            nonlocal tried
+            tried += 1
+            if tried - 1 not in turns:
+                return z3.unknown, frozenset(), "not tried"
+            budget = min(attempt.budget, _WORK if attempt.horizon else _STEPS)
+            return super()._try(task, replace(attempt, budget=budget), seconds)
+
+    def failures(_: Houdini, answers: list[Answer], open_: list[int]) -> list[Obligation]:
+        return [answers[i].obligation for i in open_]
+
+    with (
+        patch("accordant.prove.hints.HintedProver", Hasty),
+        patch("accordant.prove.prover.DirectProver", Direct),
+        patch.object(Houdini, "_failures", failures),
+    ):
+        yield
+
+
+class Quick(_Verification):
+    """A verification that gives a claim up at its first open obligation, `refuted` ones first."""
+
+    def __init__(self, model: Model, cache: Cache | None, refuted: Collection[Key] = ()) -> None:
+        super().__init__(model, replace(OPTIONS, cache=cache), lambda *_: None, lambda _: None, {})
+        self.refuted = refuted
         self.answers: list[Answer] = []
 
     def _solve(
         self, work: Obligations, effort: Effort = "glance", *, noted: bool = False
     ) -> list[Answer]:
-        found = {task: Answer(task, NOT_ASKED, (), 0.0) for task in work.tasks}
-
-        def ask(tasks: list[Task], effort: Effort) -> set[str]:
-            answers = solve(
-                replace(work, tasks=tuple(tasks)),
-                timeout=self.seconds * (1 + len(tasks)) / 2,
-                cache=self.options.cache,
-                effort=effort,
-                fails_once=True,
-            )
-            found.update(zip(tasks, answers, strict=True))
-            return {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
-
-        failed = set[str]()
-        for task in work.tasks:
-            if key_of(task.obligation) in self.refuted and task.obligation.name not in failed:
-                failed |= ask([task], "on to short" if self.later else effort)
-        rest = [t for t, answer in found.items() if answer.outcome is NOT_ASKED]
-        ask([task for task in reversed(rest) if task.obligation.name not in failed], effort)
-        return list(found.values())
+        tasks = sorted(work.tasks, key=lambda t: key_of(t.obligation) in self.refuted)[::-1]
+        work_, cache = replace(work, tasks=tuple(tasks)), self.options.cache
+        found = dict(
+            zip(tasks, solve(work_, cache=cache, effort=effort, fails_once=True), strict=True)
+        )
+        return [found[task] for task in work.tasks]
 
     def _results(self, answers: list[Answer]) -> list[ObligationResult]:
         return [ObligationResult(a.obligation, _settled(a), a.seconds) for a in answers]
@@ -80,17 +117,18 @@ class Quick(_Verification):
 class QuickUpgrade(_Proof):
     """The proof of an upgrade from the versions' own invariants."""
 
+    def __init__(self, composed: Composed) -> None:
+        super().__init__(composed, OPTIONS, lambda *_: None)
+
+    def _safety(self, seconds: float) -> Attempt:
+        try:
+            return super()._safety(seconds)
+        except _Enough:
+            return self.unknown("the versions' invariants do not prove it")
+
     def _glance(self, model: Model) -> None:
-        return None
-
-    def _inferred(self, *_: object) -> Attempt:
-        return self.unknown("nothing is inferred")
+        raise _Enough
 
 
-def upgrade_is_proved(composed: Composed, seconds: float) -> bool:
-    options = VerifyOptions(search=False, instances=False, vacuity=False)
-    try:
-        with budget(seconds):
-            return QuickUpgrade(composed, options, lambda *_: None).decide(0).proved
-    except OutOfTime:
-        return False
+class _Enough(Exception):
+    """Ends the proof of an upgrade before its slower ways."""
