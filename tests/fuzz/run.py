@@ -23,7 +23,7 @@ from pathlib import Path
 from tests.end_to_end.many import limited
 from tests.fuzz.opinions import Outcome, examine
 
-LONGEST = 5
+LONGEST = 2
 """Seconds of processor time after which a spec is given up."""
 
 FEATURES = {
