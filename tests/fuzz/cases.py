@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import combinations, count, islice, product
@@ -163,6 +163,9 @@ def case(seed: int) -> Case:
         chosen = [random.choice(true[0] or found.near)] if random.random() < 0.75 else []
         if not chosen or random.random() < 0.15:
             chosen.append(random.choice(true[1] or found.near))
+        if kind != "single" and random.random() < 0.5:
+            with suppress(Stuck):
+                chosen = [draft.exhaustive()]
         if kind == "single" and random.random() < 0.35:
             miss = random.choice((edited(chosen[0], random), *[random.choice(found.near)] * 2))
             chosen.append(miss)

@@ -7,7 +7,7 @@ import time
 import traceback
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -112,7 +112,9 @@ class Comparison:
         """Verify a spec with the cache that another has left, and prove again what that answers."""
         with tempfile.TemporaryDirectory() as directory:
             cache = Cache(Path(directory))
-            with self.timed("prover"), hasty(self.seed):
+            # What depends on the number of an enum's members takes the prover's later attempts.
+            counts = first.model.enums != second.model.enums and "size(" in first.source.text
+            with self.timed("prover"), nullcontext() if counts else hasty(self.seed):
                 Quick(first.model, cache).report()
             warm = self.spec(second, cache)
         reused = [a.task for a in warm.answers if a.outcome == Proved("cache")]

@@ -152,6 +152,30 @@ class Draft(Terms):
         after = self.pick((before, before, f"old({value}) = {value}", self.atom()))
         return f"old({before}) implies {after}"
 
+    def exhaustive(self) -> str:
+        """Return a formula that holds only as long as an enum or a union gains no member."""
+
+        def about(value: str, type_: Type) -> str:
+            name, parts = self.name(), type_.parts
+            if type_ == COLOR:
+                return f"({value} = Red or {value} = Green)"
+            if type_ == set_of(COLOR):
+                return f"size({value}) <= 2"
+            match type_.kind:
+                case "union":
+                    return f"({value} is Put or {value} is Noop)"
+                case "set" | "list":
+                    return f"(forall {name} in {value}: {about(name, parts[0])})"
+                case "option":
+                    return f"({value} is some {name} implies {about(name, parts[0])})"
+                case "record":
+                    return about(f"{value}.first", parts[0])
+                case "map" if parts[0] != INT:
+                    return f"(forall {name}: {parts[0]}: {about(f'{value}[{name}]', parts[1])})"
+            raise Stuck
+
+        return self.one_of(*(partial(about, f"a.{name}", type_) for name, type_ in self.variables))
+
     def _definition(self) -> None:
         kind = "history" if self.chance(0.6) and not (self.clocks or self.link) else "definition"
         body = self.condition(self.bound(self._world(), "n", NODE), 1)

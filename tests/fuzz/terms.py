@@ -370,7 +370,7 @@ def shapes(terms: Terms, base: Sequence[Type]) -> list[Type]:
     def element() -> Type:
         if chance(0.65):
             return pick(base)
-        return pick([*compound, option(pick(base)), set_of(pick(base))])
+        return pick([*compound, option(pick(base)), set_of(pick(base)), set_of(pick(base))])
 
     def stored() -> Type:
         value = pick([pick(defaulted), pick(defaulted), option(pick(base)), set_of(pick(base))])
