@@ -14,15 +14,21 @@ from pathlib import Path
 from accordant.cache import Cache
 from accordant.finite.evaluate import evaluate
 from accordant.frontend import Compiled
+from accordant.interpreter import Machine, Spec, search
+from accordant.interpreter.values import Undecided
 from accordant.model.system import Requested
 from accordant.prove.solve import solve
 from accordant.upgrade import Composed
 from accordant.upgrade.losses import exact
 from accordant.verdict import Proved
 
-from tests.fuzz.cases import FAMILY, Crash, case
+from tests.fuzz.cases import FAMILY, Crash, case, family
+from tests.fuzz.lockstep import Disagreement, Lockstep
 from tests.fuzz.proofs import Quick, QuickUpgrade, hasty, key_of
 from tests.fuzz.walks import Evaluated, evaluated, walks
+
+_WORK = 1500
+"""The interpreter's work on its own random executions of a spec."""
 
 
 @dataclass
@@ -50,6 +56,14 @@ def examine(seed: int) -> Outcome:
             found = case(seed)
         outcome.kind, outcome.text = found.kind, found.text
         comparison = Comparison(outcome)
+        if seed % FAMILY == 0:  # the draft has more formulas than the family's specs use
+            draft = family(seed // FAMILY).candidates
+            with outcome.timed("interpreter"):
+                outcome.text = draft.source.text
+                comparison.executions(draft, evaluated(draft.model, walks(draft.model, seed, 2)))
+            if outcome.findings:
+                return outcome
+            outcome.text = found.text
         if found.kind == "single":
             comparison.spec(found.specs[0])
         elif found.kind == "edit":
@@ -92,7 +106,34 @@ class Comparison:
             }
         )
         self._against_evaluator(proof, proved, seen)
+        with self.timed("interpreter"):
+            machine = self.executions(spec, seen)
+            asserted = {
+                p.property.name for p in report.properties if p.property.kind == "assertion"
+            }
+            found = search(
+                machine, proved, assertions=asserted <= proved, work=_WORK, seed=self.seed
+            )
+        self.counts["proved claims that the interpreter decides"] += len(found.decided)
+        if found.violation is not None:
+            claim, execution = found.violation.claim, found.violation.execution
+            self.find(f"false proof: the interpreter violates {claim}\n{execution}")
         return proof
+
+    def executions(self, spec: Compiled, seen: Evaluated) -> Machine:
+        """Compare the interpreter with the evaluator."""
+        machine = Machine(Spec(spec.source, ()))
+        lockstep = Lockstep(machine, spec.model, self.counts)
+        for trace, false in zip(seen.traces, seen.false, strict=True):
+            try:
+                lockstep.compare(trace, false)
+            except Undecided:
+                self.counts["executions undecided"] += 1
+            except Disagreement as error:
+                steps = (f"{s.action.name}{tuple(s.arguments.values())}" for s in trace.steps)
+                self.find(f"disagreement: in the interpreter {error}\n{', '.join(steps)}")
+                break
+        return machine
 
     def _against_evaluator(self, proof: Quick, proved: set[str], seen: Evaluated) -> None:
         leaning = {key_of(obligation): frozenset[str]() for obligation in proof.work.untouched}

@@ -29,7 +29,8 @@ def walks(model: Model, seed: int, count: int, steps: int = 7) -> list[Trace]:
     random = Random(seed)
     nodes = random.choice((2, 3, 4) if model.quorums else (1, 2, 2, 2, 2, 2, 2, 3))
     sizes = Sizes(role=nodes, opaque=2, ordered=3, set=4, integer=1, length=2).by_name(model)
-    scope = next(with_parameters(model, tuple(sizes.items())))
+    if (scope := next(with_parameters(model, tuple(sizes.items())), None)) is None:
+        return []  # these nodes have no quorum
     known = dict(carriers(model, scope))
     known |= {d.sort: small_sets(d.element, known) for d in model.sorts_of(SetSort)}
     first = list(islice(starts(model, known, {}, deadline=Deadline(None)), 8))
