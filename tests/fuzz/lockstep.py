@@ -10,6 +10,7 @@ from typing import Any
 
 from accordant.finite.evaluate import evaluate
 from accordant.finite.structure import Row, Structure
+from accordant.finite.successors import enabled
 from accordant.interpreter import Machine
 from accordant.interpreter.machine import Impossible
 from accordant.interpreter.machine import Step as Event
@@ -20,7 +21,7 @@ from accordant.model import layout, system
 from accordant.model.sorts import EnumSort, ListSort, MapSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort
-from accordant.modelcheck.replay import broken_assertions
+from accordant.modelcheck.replay import broken_assertions, chosen
 from accordant.report.text.states import map_keys, value_at
 from accordant.verdict import Step, Trace
 
@@ -51,9 +52,9 @@ class Lockstep:
         for number, step in enumerate(trace.steps, 1):
             fails = bool(broken_assertions(trace.states[number - 1], step))
             found = list(self._successors(state, step, trace.states[number]))
-            if fails and None in found:
+            if None in found and (fails or self._raises(step, trace.states[number - 1])):
                 return
-            same = (s for s in found if s and not fails and self._agrees(s, trace.states[number]))
+            same = (s for s in found if s and self._agrees(s, trace.states[number]) and not fails)
             if (after := next(same, None)) is None:
                 states = [s and s.variables for s in found]
                 raise Disagreement(f"step {number} leads to {states}; asserts fail: {fails}")
@@ -61,6 +62,15 @@ class Lockstep:
             about = {"state"} if is_tick or step.action.skips else {"state", "step"}
             self._claims(state, false[number], about, number, false[number - 1])
             self.counts["steps compared"] += 1
+
+    def _raises(self, step: Step, state: Structure) -> bool:
+        """Whether the model also has the step in which code raises before it takes this event."""
+        given = chosen(step.action, step.arguments)
+        return any(
+            any(enabled(self.model, a, state, {v: given[v] for v in a.parameters if v in given}))
+            for a in self.model.actions
+            if a.raises and a.trigger == step.action.trigger
+        )
 
     def _claims(
         self, state: State, false: Set[str], about: Set[str], number: int, before: Set[str] = set()
