@@ -18,6 +18,7 @@ from tests.fuzz.terms import (
     INDEX,
     ITEM,
     NODE,
+    ORDERS,
     Function,
     Named,
     Scope,
@@ -90,7 +91,7 @@ class Draft(Terms):
         self.special += [self._event] * 3 * (self.sends or self.emits) + [self._event]
         self.special += [self._quorums] * self.quorum
         self.special += [self._status] * (self.recovers or self.failures == " stops")
-        self.special += [self._over_type]
+        self.special += [self._over_type, *[self._twice] * 4 * bool(self.functions)]
         if chance(0.15):
             self._definition()
 
@@ -181,6 +182,17 @@ class Draft(Terms):
         body = self.condition(self.bound(self._world(), "n", NODE), 1)
         self.declarations.append(f"{kind} d(n: N): {body}")
         self.functions += [Function("d", (NODE,), BOOL, False, formula=True)] * 3
+
+    def _twice(self, scope: Scope, depth: int) -> str:
+        """Compare two different calls of a function."""
+        function = self.pick(self.functions)
+        if not scope.formula:
+            raise Stuck
+        one, other = (self.call(function.result, scope, 0, function.extreme) for _ in range(2))
+        if one == other:
+            raise Stuck
+        signs = ORDERS if is_ordered(function.result) else ("=", "!=")
+        return f"({one} {self.pick(signs)} {other})"
 
     def _includes(self, scope: Scope, depth: int) -> str:
         base = f" of {self.read(set_of(NODE), scope)}" if self.chance(0.2) else ""
@@ -314,7 +326,7 @@ class Draft(Terms):
             type_ = self.pick((BOOL, INT, *types, self.some_type(inner)))
             return type_, self.typed(type_, inner, 2), False
 
-        result, body, is_extreme = self.one_of(extreme, other, other)
+        result, body, is_extreme = self.one_of(extreme, other)
         self.functions.append(Function(name, tuple(types), result, of_role, is_extreme))
         line = f"function {name}({_fields(parameters)}): {result} = {body}"
         self.declarations += [line] * (not of_role)
