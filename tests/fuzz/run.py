@@ -79,8 +79,6 @@ def main(arguments: list[str]) -> int:
         results.seek(0)
         for outcome in (Outcome(**json.loads(line)) for line in results):
             done[outcome.seed] = replace(outcome, counts=Counter(outcome.counts))
-        gc.freeze()
-        gc.set_threshold(200_000)  # as in a command
         for seed in (seed for seed in seeds if seed not in done):
             with limited(LONGEST):
                 outcome = done[seed] = examine(seed)
@@ -94,4 +92,6 @@ def main(arguments: list[str]) -> int:
 
 
 if __name__ == "__main__":
+    gc.freeze()
+    gc.set_threshold(200_000)  # as in a command
     sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,82 @@
+"""The engines agree on tiny random specs, and the comparison notices when one is wrong."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from unittest.mock import patch
+
+import pytest
+from accordant.prove.theory import Finding
+
+from tests.fuzz.cases import compiled
+from tests.fuzz.opinions import Comparison, Outcome, examine
+from tests.fuzz.run import main, totals
+
+
+@pytest.mark.default_cases("0-15")
+@pytest.mark.parametrize(("first", "count"), [(0, 15), (100, 100), (200, 100)])
+def test_the_engines_agree(first, count):
+    outcomes = [examine(seed) for seed in range(first, first + count)]
+    for outcome in outcomes:
+        assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
+    counts = totals(outcomes)
+    for name in ("claims proved by induction", "claims violated", "steps compared"):
+        assert counts[name] >= count // 10, name
+
+
+def test_a_run_resumes(tmp_path, capsys):
+    results = tmp_path / "results"
+    for count in ("1", "2"):
+        assert main(["1", count, "--results", str(results)]) == 0
+    assert len(results.read_text().splitlines()) == 2
+    assert " 2 specs\n" in capsys.readouterr().out
+
+
+COUNTING = """protocol Fuzz
+request R(p: int)
+role N:
+    durable u: int
+    on request R(p): u += {}
+safety p0: forall a: N: a.u >= 0
+"""
+
+TAGS = """protocol Fuzz
+enum Color: Red, Green{}
+record Pair(first: set Color, second: bool)
+request R(p: Pair)
+role N single:
+    durable u: list Pair
+    on request R(p): u += p
+safety p0: forall x in N.u: size(x.first) <= 2
+"""
+
+
+def findings(compare):
+    outcome = Outcome(0)
+    compare(Comparison(outcome))
+    return "\n".join(outcome.findings)
+
+
+def test_a_wrong_prover_is_noticed():
+    spec = compiled(COUNTING.format("p"))
+    assert not findings(lambda comparison: comparison.spec(spec))
+    unsat = Finding("unsat", frozenset(), "", 0.0)
+    with patch("accordant.prove.prover.Prover.prove", return_value=unsat):
+        found = findings(lambda comparison: comparison.spec(spec))
+    assert "false proof: the evaluator violates" in found
+    assert "false proof: the interpreter violates" in found
+
+
+def test_a_wrong_model_is_noticed():
+    spec, other = compiled(COUNTING.format("p")), compiled(COUNTING.format("abs(p)"))
+    found = findings(lambda comparison: comparison.spec(replace(spec, model=other.model)))
+    assert "disagreement" in found
+    assert "false proof: the interpreter violates" in found
+
+
+@pytest.mark.ci
+def test_a_stale_cache_is_noticed():
+    specs = compiled(TAGS.format("")), compiled(TAGS.format(", Blue"))
+    assert not findings(lambda comparison: comparison.edit(*specs))
+    with patch("accordant.prove.seals.Seals._seal", return_value=""):
+        assert "stale cache" in findings(lambda comparison: comparison.edit(*specs))
