@@ -6,17 +6,28 @@ import tempfile
 import time
 import traceback
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from accordant.api.interpreted import spec_of
 from accordant.cache import Cache
+from accordant.certify.drafts import of_induction
+from accordant.certify.evidence import Finder
+from accordant.certify.writing import certify
 from accordant.finite.evaluate import evaluate
 from accordant.frontend import Compiled
-from accordant.interpreter import Machine, Spec, search
+from accordant.interpreter import Machine, search
+from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Undecided
 from accordant.model.system import Requested
+from accordant.proofcheck import certificate
+from accordant.proofcheck.certificate import Evidence
+from accordant.proofcheck.check import Options, Status, Task, Verdict, check
+from accordant.proofcheck.obligations import Obligation, Subject
+from accordant.proofcheck.solvers import installed
+from accordant.proofcheck.subjects import of_upgrade
 from accordant.prove.solve import solve
 from accordant.upgrade import Composed
 from accordant.upgrade.losses import exact
@@ -25,7 +36,9 @@ from accordant.verdict import Proved
 from tests.fuzz.cases import FAMILY, Crash, case, family
 from tests.fuzz.lockstep import Disagreement, Lockstep
 from tests.fuzz.proofs import Quick, QuickUpgrade, hasty, key_of
-from tests.fuzz.walks import Evaluated, evaluated, walks
+from tests.fuzz.walks import Evaluated, Key, evaluated, walks
+
+_SOLVER = installed()
 
 _WORK = 1500
 """The interpreter's work on its own random executions of a spec."""
@@ -40,6 +53,7 @@ class Outcome:
     text: str = ""
     counts: Counter[str] = field(default_factory=Counter)
     findings: list[str] = field(default_factory=list)
+    undecided: list[str] = field(default_factory=list)  # obligations, by the checker
 
     @contextmanager
     def timed(self, part: str) -> Iterator[None]:
@@ -83,6 +97,7 @@ class Comparison:
     def __init__(self, outcome: Outcome) -> None:
         self.seed, self.timed = outcome.seed, outcome.timed
         self.counts, self.find = outcome.counts, outcome.findings.append
+        self.undecided = outcome.undecided
 
     def spec(self, spec: Compiled, cache: Cache | None = None) -> Quick:
         model = spec.model
@@ -108,21 +123,53 @@ class Comparison:
         self._against_evaluator(proof, proved, seen)
         with self.timed("interpreter"):
             machine = self.executions(spec, seen)
-            asserted = {
-                p.property.name for p in report.properties if p.property.kind == "assertion"
-            }
-            found = search(
-                machine, proved, assertions=asserted <= proved, work=_WORK, seed=self.seed
-            )
+            kinds = {p.property.kind for p in report.properties if p.status != "proved"}
+            self._search(machine, proved, "assertion" not in kinds)
+        with self.timed("checker"):
+            if proved or proof.axioms:
+                self._tally(certify(spec, report, _options())[1].having)
+        with self.timed("checker on false obligations"):
+            for key in list(seen.refuted)[:1]:
+                self._against_checker(proof, seen, key)
+        return proof
+
+    def _search(self, machine: Machine, claims: set[str] | None, assertions: bool) -> None:
+        work = _WORK if claims is not None else 5 * _WORK
+        found = search(machine, claims, assertions=assertions, work=work, seed=self.seed)
         self.counts["proved claims that the interpreter decides"] += len(found.decided)
         if found.violation is not None:
             claim, execution = found.violation.claim, found.violation.execution
             self.find(f"false proof: the interpreter violates {claim}\n{execution}")
-        return proof
+
+    def _tally(self, having: Callable[[Status], Iterable[tuple[str, Verdict]]]) -> None:
+        for status in ("confirmed", "undecided", "rejected"):
+            for _, verdict in having(status):
+                self.counts[f"obligations {status}"] += 1
+                if status == "rejected":
+                    self.find(f"the checker rejects {verdict.name}: {verdict.reason}")
+                elif status == "undecided":
+                    self.counts[f"obligations undecided: {verdict.reason}"] += 1
+                    self.undecided.append(verdict.name)
+
+    def _against_checker(self, proof: Quick, seen: Evaluated, key: Key) -> None:
+        """Offer all that holds in a counterexample as the evidence for its obligation."""
+        model, (claim, action) = proof.model, key
+        name = f"{claim} in {action}" if action else f"{claim} initially"
+        facts = {fact.name for fact in model.facts} - {axiom.name for axiom in proof.axioms}
+        false = tuple(facts | seen.refuted[key])
+
+        def source(obligation: Obligation, *_: object) -> list[Evidence]:
+            return [Evidence(tuple(obligation.hypotheses))] * (obligation.name == name)
+
+        verdicts = check(Task(Subject(model), false, (), source, _options(0.3)))
+        statuses = {verdict.status for verdict in verdicts if verdict.name == name}
+        self.counts["false obligations given to the checker"] += 1
+        if statuses <= {"confirmed"} and seen.is_real(model, key):
+            self.find(f"the checker confirms or omits {name}, which has a counterexample")
 
     def executions(self, spec: Compiled, seen: Evaluated) -> Machine:
         """Compare the interpreter with the evaluator."""
-        machine = Machine(Spec(spec.source, ()))
+        machine = Machine(spec_of(spec))
         lockstep = Lockstep(machine, spec.model, self.counts)
         for trace, false in zip(seen.traces, seen.false, strict=True):
             try:
@@ -177,9 +224,28 @@ class Comparison:
             model = exact(composed.model, stops)
             seen = evaluated(model, walks(model, self.seed, 4, 10))
             with hasty(self.seed, seen.refuted):
-                proved = QuickUpgrade(composed).decide(0).proved
-        self.counts[f"upgrades {'proved' if proved else 'not proved'}"] += 1
+                attempt = QuickUpgrade(composed).decide(0)
+        self.counts[f"upgrades {'proved' if attempt.proved else 'not proved'}"] += 1
         self.counts["upgrades violated"] += bool(seen.refuted)
-        for key in seen.refuted if proved else ():
+        if not attempt.proved:
+            return
+        for key in seen.refuted:
             if seen.is_real(model, key):
                 self.find(f"false proof: the evaluator violates {key} in the upgrade")
+        old, new = (version.compiled for version in composed.versions)
+        found, mode = attempt.induction, composed.steps[-1].mode
+        with self.timed("interpreter"), suppress(Undecided):
+            self._search(Upgrade(spec_of(old), spec_of(new), mode), None, True)
+        with self.timed("checker"):
+            told = found.lemmas, found.declarations, found.lost
+            entry = certificate.Upgrade(mode, certificate.Proof({}), (), *told)
+            subject, _ = of_upgrade([old], new, entry)
+            draft, options = of_induction(found, subject.model), _options()
+            finder = Finder(subject.model, draft, None, options.solver[0])
+            verdicts = check(Task(subject, draft.omitted, (), finder, options))
+            self._tally(lambda status: (("", v) for v in verdicts if v.status == status))
+
+
+def _options(seconds: float = 3.0) -> Options:
+    """Return the checker's options. At the time limit it leaves obligations undecided."""
+    return Options(time.monotonic() + seconds, solver=_SOLVER)
