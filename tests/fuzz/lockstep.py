@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence, Set
 from fractions import Fraction
@@ -24,6 +25,8 @@ from accordant.model.term import BOOL, INT, Sort
 from accordant.modelcheck.replay import broken_assertions, chosen
 from accordant.report.text.states import map_keys, value_at
 from accordant.verdict import Step, Trace
+
+_CLEAR = re.compile(r" *clear ")
 
 
 class Disagreement(Exception):
@@ -50,7 +53,10 @@ class Lockstep:
             if claim.holds(state) != evaluate(fact.formula, start, {}):
                 raise Disagreement(f"the fact {fact.name} differs")
         for number, step in enumerate(trace.steps, 1):
-            fails = bool(broken_assertions(trace.states[number - 1], step))
+            fails = broken_assertions(trace.states[number - 1], step)
+            lines = (a.span for a in step.action.assertions if a.name in fails)
+            if any(_CLEAR.match(s.source.text.splitlines()[s.line - 1]) for s in lines):
+                raise Undecided("the model checks a `clear` for all keys, code for those it has")
             found = list(self._successors(state, step, trace.states[number]))
             if None in found and (fails or self._raises(step, trace.states[number - 1])):
                 return
