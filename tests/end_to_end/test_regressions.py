@@ -280,3 +280,28 @@ role Node single:
         if ask approve(items[index]): output Seen
 """
     assert report_on(text).status == "refuted"
+
+
+@pytest.mark.default_cases("unbounded", "guarded")
+@pytest.mark.parametrize(
+    ("condition", "verdict"),
+    [
+        pytest.param("items[k] != 5", "refuted", id="unbounded"),
+        pytest.param("k >= 0 and items[k] != 5", "refuted", id="lower"),
+        pytest.param("k < 1 and items[k] != 5", "refuted", id="upper"),
+        pytest.param("k >= -7 and items[k + 7] != 5", "refuted", id="offset"),
+        pytest.param("k > 40 and items[1] != 5", "refuted", id="far"),
+        pytest.param("2 <= k <= len(items) and items[k - 1] != 5", "proved", id="guarded"),
+    ],
+)
+def test_an_index_in_a_clear_must_be_in_range_for_all_keys(condition: str, verdict: str) -> None:
+    """The evaluator tried no key for which it is not, so a counterexample did not replay."""
+    text = f"""\
+protocol P
+request Drop
+role Node single:
+    seen: map int to int
+    items: list int = [0]
+    on request Drop: clear seen[k] where {condition}
+"""
+    assert report_on(text).status == verdict

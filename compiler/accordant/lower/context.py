@@ -29,17 +29,23 @@ from accordant.lower.values import (
 from accordant.model import operations
 from accordant.model.layout import FieldLayout, Flat, Variant, leaves
 from accordant.model.sorts import ListSort, QuorumSort, SetSort
+from accordant.model.substitute import substitute
 from accordant.model.tags import in_range, padded
 from accordant.model.term import (
     INT,
     TRUE,
     Apply,
+    Number,
+    Quantified,
     Term,
     Var,
+    arithmetic,
     conjunction,
     conjuncts,
     forall,
+    free_variables,
     implication,
+    subterms,
 )
 
 INDEX: Final = "index in range"
@@ -64,6 +70,25 @@ class Need:
         if variables:
             return replace(self, condition=forall(variables, inner.formula), given=())
         return inner
+
+    def with_test_points(self) -> Need:
+        """Return an equivalent need of a `clear`, which an evaluator can find to be false.
+
+        It is about all integer keys, and evaluators try only those that a guard names. So its
+        instances are added for the keys at, beside and far from each integer term in it.
+        """
+        whole, instances = self.condition, list[Term]()
+        if not isinstance(whole, Quantified):
+            return self
+        known, parts = free_variables(whole), subterms(whole.body)
+        terms = dict.fromkeys(t for t in parts if t.sort == INT and free_variables(t) <= known)
+        far = 1 + sum(abs(t.value) for t in terms if isinstance(t, Number))
+        points = [arithmetic("+", t, Number(d)) for t in terms for d in (-far, -1, 0, 1, far)]
+        for key in (variable for variable in whole.variables if variable.sort == INT):
+            rest = [variable for variable in whole.variables if variable != key]
+            for point in dict.fromkeys(points):
+                instances.append(forall(rest, substitute(whole.body, {key: point})))
+        return replace(self, condition=conjunction((whole, *instances)))
 
     def within(self, function: Span) -> Need:
         """Return the need of a call; it may come from the function or from an argument."""

@@ -309,9 +309,11 @@ class HandlerScope(StepScope):
         assert isinstance(present, MapValue)
         assert isinstance(first, MapValue)
         key = self.names.for_shape(present.key, _pattern_name(statement.pattern))
+        start = len(self.needs)
         with self.binding(), self.given(padded(present.key, key), key):
             self.bind_pattern(statement.pattern, self.unpack(present.key, key))
             condition = self.formula(statement.condition)
+        self.needs[start:] = [need.with_test_points() for need in self.needs[start:]]
         self.now[place] = clear(present, first, key, condition)
         guarded = conjunction((self._path, condition))
 
