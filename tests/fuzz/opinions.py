@@ -84,9 +84,10 @@ def examine(seed: int) -> Outcome:
             comparison.edit(*found.specs)
         else:
             comparison.upgrade(found.composed)
-    except TimeoutError:
-        outcome.counts["given up"] += 1
     except Exception as error:
+        if "TimeoutError" in repr(error):  # ctypes turns it into another error
+            outcome.counts["given up"] += 1
+            return outcome
         if isinstance(error, Crash):
             outcome.text = error.args[0]
         outcome.findings.append(f"internal error: {traceback.format_exc()}")
