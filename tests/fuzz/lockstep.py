@@ -18,6 +18,7 @@ from accordant.interpreter.machine import Step as Event
 from accordant.interpreter.state import CLOCK, SHARED, Instance, State
 from accordant.interpreter.statements import Failed
 from accordant.interpreter.values import NONE, Undecided
+from accordant.lower.context import INDEX
 from accordant.model import layout, system
 from accordant.model.sorts import EnumSort, ListSort, MapSort, SetSort
 from accordant.model.system import Model
@@ -26,7 +27,9 @@ from accordant.modelcheck.replay import broken_assertions, chosen
 from accordant.report.text.states import map_keys, value_at
 from accordant.verdict import Step, Trace
 
-_CLEAR = re.compile(r" *clear ")
+_STRICTER = re.compile(r" *(clear|assert|assume|g) ")
+"""Lines where the model wants indexes in range that the interpreter does not read: for all keys of
+a `clear`, and in formulas, such as the value of the ghost `g`."""
 
 
 class Disagreement(Exception):
@@ -54,9 +57,9 @@ class Lockstep:
                 raise Disagreement(f"the fact {fact.name} differs")
         for number, step in enumerate(trace.steps, 1):
             fails = broken_assertions(trace.states[number - 1], step)
-            lines = (a.span for a in step.action.assertions if a.name in fails)
-            if any(_CLEAR.match(s.source.text.splitlines()[s.line - 1]) for s in lines):
-                raise Undecided("the model checks a `clear` for all keys, code for those it has")
+            lines = (a.span for a in step.action.assertions if a.name in fails and INDEX in a.name)
+            if any(_STRICTER.match(s.source.text.splitlines()[s.line - 1]) for s in lines):
+                raise Undecided("the model is stricter about an index")
             found = list(self._successors(state, step, trace.states[number]))
             if None in found and (fails or self._raises(step, trace.states[number - 1])):
                 return
