@@ -1,1 +1,1 @@
-"""Writing certificates: the search for evidence that the proof checker accepts. It is not trusted."""
+"""Writing certificates: the search for evidence that the proof checker accepts."""

@@ -1,4 +1,4 @@
-"""The outline of a certificate, and the prover's unsat cores, from the results of a verification."""
+"""What a verification has proved, and the prover's unsat cores."""
 
 from __future__ import annotations
 
@@ -31,7 +31,9 @@ def of_report(report: Report, model: Model) -> Draft:
     marks = [one.marks for one in report.linearizabilities if one.marks is not None]
     proved = {r.property.name for r in (*report.properties, *marks) if r.status == "proved"}
     cores = _cores(report.obligations)
-    proved |= {r.name for r in report.facts if isinstance(r.verdict, FactProved)}
+    proved |= {
+        r.name for r in report.facts if r.kind == "fact" and isinstance(r.verdict, FactProved)
+    }
     # A report does not list all that its proofs depend on, such as the lemma of an object's marks.
     while more := {n for key, core in cores.items() if key[0] in proved for n in core} - proved:
         proved |= more
@@ -44,7 +46,13 @@ def of_report(report: Report, model: Model) -> Draft:
         order = tuple(name for name in TopologicalSorter(derived).static_order() if name in derived)
     except CycleError:
         order = tuple(derived)  # the checker will say which obligation fails
-    return Draft(cores, _others(model, proved), order)
+    failed = (r for r in report.facts if r.kind != "fact" and not isinstance(r.verdict, FactProved))
+    quorums = tuple(f"{result.name} is {result.kind}" for result in failed)
+    # A quorum of a set exists if one of all nodes does.
+    quorums += tuple(
+        f"{q.sort} is available" for q in model.quorums if f"{q.name} is available" in quorums
+    )
+    return Draft(cores, (*_others(model, proved), *dict.fromkeys(quorums)), order)
 
 
 def of_induction(induction: Induction, model: Model) -> Draft:

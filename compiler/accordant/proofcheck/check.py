@@ -111,7 +111,7 @@ class _Checker:
     def __init__(self, task: Task) -> None:
         self._task, model = task, task.subject.model
         obligations = Obligations(task.subject, task.omitted, task.corollaries)
-        self._facts = list(counting.claims(model, obligations.facts))
+        self._facts = [c for c in counting.claims(model, model.facts) if c[0] not in task.omitted]
         self._steps = list(obligations)
         self.names = [*(name for name, _ in self._facts), *(one.name for one in self._steps)]
         self._encoder = Encoder(model)

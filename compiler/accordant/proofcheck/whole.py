@@ -8,7 +8,7 @@ from functools import partial
 from typing import TypeAlias, get_args
 
 from accordant.frontend import Compiled
-from accordant.proofcheck import subjects
+from accordant.proofcheck import counting, subjects
 from accordant.proofcheck.certificate import Certificate, Mode, Proof, Refused, Upgrade
 from accordant.proofcheck.check import Listed, Options, Status, Task, Verdict, check
 from accordant.proofcheck.obligations import Subject
@@ -90,5 +90,6 @@ def check_certificate(
 
 def _omissions(subject: Subject, proof: Proof, claims: Iterable[str]) -> list[Verdict]:
     assertions = (one.name for action in subject.model.actions for one in action.assertions)
-    names = sorted({*claims, *assertions}.intersection(proof.omitted))
+    quorums = (name for name, _ in counting.claims(subject.model, ()))
+    names = sorted({*claims, *assertions, *quorums}.intersection(proof.omitted))
     return [Verdict(name, "undecided", "the certificate does not prove it") for name in names]
