@@ -34,7 +34,8 @@ _CONSTRUCTORS: Final = ("unit", "entry", "+", "slice", "prefix")
 class _Attempt(NamedTuple):
     """E-matching by a tactic, or so much work of model-based instantiation.
 
-    `lists`: the laws of lists to use. `wide`: with all axioms. `sums`: the stage of the laws about sums.
+    `lists`: the laws of lists to use. `wide`: with all axioms.
+    `sums`: the stage of the laws about sums.
     """
 
     how: Tactic | int

@@ -71,7 +71,7 @@ class Joins:
         return f"({f' {_INFIX.get(name, name)} '.join(parts)})"
 
     def _plan(self, clause: Clause) -> list[tuple[Expr, list[Evaluator]]]:
-        """Return what binds the variables in turn, each with the literals that can then be tested."""
+        """Return what binds the variables in turn, and the literals that can then be tested."""
         variables, functions = self._clauses.variables, self._signature.functions
         sources: list[Expr] = []
         if clause.is_law:

@@ -88,7 +88,7 @@ class _Reader:
                     yield quantifier.qid(), dict(zip(names, terms, strict=True))
 
     def _cases(self, term: Any) -> list[Expr]:
-        """Return terms of which one is equal to `term`. Z3 rewrites conditions, so they are split."""
+        """Return terms of which one equals `term`, without the conditions that Z3 rewrites."""
         if (key := term.get_id()) not in self._terms:
             self._terms[key] = [*dict.fromkeys(islice(self._converted(term), _CASES))]
         return self._terms[key]

@@ -20,7 +20,7 @@ from accordant.proofcheck import smtlib
 from accordant.proofcheck.smtlib import Expr, Signature
 
 _SEEN, _TAKEN, _NEW = 300, 12, 4
-"""For each model and clause: violations that are looked at, and those added without and with new terms."""
+"""Violations per model and clause: those looked at, and those added without and with new terms."""
 
 _STEPS: Final = 20_000_000
 """Z3's steps for one model."""

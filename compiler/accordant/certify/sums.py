@@ -64,7 +64,7 @@ class Sums:
                     yield factors, some
 
     def _keys(self, sums: Sequence[Sum]) -> list[tuple[Expr, ...]]:
-        """Return the closed terms that the variables are compared with, or that are read like them."""
+        """Return the closed terms that are compared with the variables, or read like them."""
         encoder, functions = self._encoder, self._encoder.signature.functions
         found: list[dict[Expr, None]] = [{} for _ in sums[0].variables]
         for one in sums:

@@ -47,7 +47,7 @@ class Query:
 
 
 class Encoder:
-    """Encodes the formulas of one model. `binders` has the term behind each sum or comprehension."""
+    """Encodes the formulas of one model. `binders` has each sum and comprehension by its name."""
 
     def __init__(self, model: Model) -> None:
         self.signature = Signature(

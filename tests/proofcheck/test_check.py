@@ -1,0 +1,214 @@
+"""The proof checker confirms what is true, and nothing else, whatever a certificate says."""
+
+import time
+
+import pytest
+from accordant.certify.writing import certify
+from accordant.proofcheck import counting, subjects
+from accordant.proofcheck.certificate import (
+    FORMAT,
+    VERSION,
+    Certificate,
+    Comparison,
+    Evidence,
+    Proof,
+    Refused,
+    Version,
+    parse,
+)
+from accordant.proofcheck.check import Options
+from accordant.proofcheck.solvers import Solver, installed
+from accordant.proofcheck.whole import check_certificate
+from accordant.prove.facts import prove_facts
+from accordant.prove.verify import VerifyOptions, verify
+from accordant.verdict import FactProved, FactRefuted
+from msgspec.structs import replace
+
+from tests.compiling import compile_text
+
+Z3 = ("Z3", "any")
+FLAGS = """
+    protocol Flags
+    request Go
+    role N:
+        durable a: bool
+        durable b: bool
+        on request Go:
+            {}
+    safety first: forall n: N: not n.a
+    safety second: forall n: N: not n.b
+    """
+TRUE = {
+    "lists": """
+        protocol Logs
+        opaque Item
+        request Add(x: Item)
+        request Copy
+        role N:
+            durable log: list Item
+            durable copy: list Item
+            on request Add(x): log := log + [x]
+            on request Copy: copy := log
+        safety behind: forall n: N: is_prefix(n.copy, n.log)
+        """,
+    "sums": """
+        protocol Counts
+        request Add
+        ghost added: int
+        role N:
+            durable count: int
+            on request Add:
+                count += 1
+                added += 1
+        safety counted: sum(n.count for n: N) = added
+        """,
+    "sizes": """
+        protocol Sizes
+        opaque Item
+        request Put(x: Item)
+        role N:
+            durable held: set Item
+            on request Put(x) when size(held) < 3: held += x
+        safety few: forall n: N: size(n.held) <= 3
+        """,
+}
+
+
+def options(solver=None):
+    return Options(time.monotonic() + 600, solver=solver or installed())
+
+
+def certified(text, solver=None):
+    spec = compile_text(text)
+    return spec, *certify(spec, verify(spec.model, VerifyOptions(search=False)), options(solver))
+
+
+def statuses(text, proof, declarations=""):
+    spec = compile_text(text)
+    version = Version("test.accord", subjects.digest(spec), declarations)
+    checked = check_certificate(Certificate(FORMAT, VERSION, version, proof), spec, options())
+    return {verdict.name: verdict.status for verdict in checked.parts["spec"]}
+
+
+@pytest.mark.parametrize("solver", [None, Z3], ids=["installed", "Z3"])
+@pytest.mark.parametrize("name", TRUE)
+def test_a_certificate_from_either_solver_is_confirmed_by_both(name, solver):
+    spec, certificate, checked = certified(TRUE[name], solver)
+    assert checked.status == "confirmed"
+    for other in (None, Z3):
+        again = check_certificate(parse(certificate.text()), spec, options(other))
+        assert len(again.having("confirmed")) == len(checked.parts["spec"]) > 1
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new"),
+    [
+        ("lists", "log + [x]", "[x] + log"),
+        ("sums", "added += 1", "added += 2"),
+        ("sizes", "< 3", "< 4"),
+    ],
+)
+def test_the_evidence_for_a_right_spec_does_not_confirm_a_wrong_one(name, old, new):
+    _, certificate, _ = certified(TRUE[name])
+    assert {*statuses(TRUE[name].replace(old, new), certificate.proof).values()} != {"confirmed"}
+
+
+def test_corollaries_cannot_be_circular():
+    names = "first", "second"
+    evidence = {f"{a} as a corollary": Evidence((b,)) for a, b in (names, names[::-1])}
+    text = FLAGS.format("a := true").replace("not n.b", "not n.a")
+    found = statuses(text, Proof(evidence, corollaries=names))
+    assert found == {"first as a corollary": "rejected", "second as a corollary": "confirmed"}
+
+
+def test_an_omitted_claim_is_no_hypothesis():
+    evidence = {"second in N.on_request_go": Evidence(("first",))}
+    found = statuses(FLAGS.format("b := a"), Proof(evidence, omitted=("first",)))
+    assert (found["first"], found["second in N.on_request_go"]) == ("undecided", "rejected")
+
+
+def test_no_property_is_a_hypothesis_of_the_initial_state():
+    text = FLAGS.format("pass").replace("a: bool", "a: bool = true")
+    assert (
+        statuses(text, Proof({"first initially": Evidence(("first",))}))["first initially"]
+        == "rejected"
+    )
+
+
+@pytest.mark.parametrize("term", [0, "x0", "true) (assert false", ["any", "Int", 0], [], None, 1.5])
+def test_an_instance_must_be_a_closed_term_of_the_right_sort(term):
+    spec, certificate, _ = certified(TRUE["lists"], Z3)
+    name, found = next(
+        (n, e) for n, e in certificate.proof.obligations.items() if "Add" in n.title()
+    )
+    instances = tuple([rule, *[term] * len(terms)] for rule, *terms in found.instances)
+    proof = Proof({**certificate.proof.obligations, name: replace(found, instances=instances)})
+    checked = check_certificate(replace(certificate, proof=proof), spec, options())
+    assert [verdict.name for _, verdict in checked.having("rejected")] == [name]
+
+
+def test_a_law_must_be_about_a_sum_of_the_obligation():
+    evidence = {"counted initially": Evidence(laws=(Comparison(((1, "|sum 0|"),)),))}
+    assert statuses(TRUE["sums"], Proof(evidence))["counted initially"] == "rejected"
+
+
+@pytest.mark.parametrize(
+    "declarations",
+    [
+        "assume nothing: false",
+        "    require false",
+        "network fifo",
+        "definition a: false",
+        "invariant x: y",
+    ],
+)
+def test_declarations_cannot_change_the_spec(declarations):
+    with pytest.raises(Refused):
+        statuses(FLAGS.format("a := true"), Proof({}), declarations)
+
+
+@pytest.mark.parametrize(
+    "threshold",
+    [
+        "2 * size > total",
+        "2 * size >= total",
+        "3 * size > 2 * total",
+        "size >= 2",
+        "size = total",
+        "size = 1",
+    ],
+)
+def test_counting_agrees_with_the_prover(threshold):
+    model = compile_text(
+        f"""
+        protocol Quorums
+        quorum Q of N: {threshold}
+        fact meet: forall p, q: Q: exists n: N: n in p and n in q
+        fact three: forall p, q, r: Q: exists n: N: n in p and n in q and n in r
+        fact two: forall p: Q: exists a, b: N: a in p and b in p and a != b
+        fact around: forall n: N: exists q: Q: n in q
+        role N:
+            durable x: bool
+        """
+    ).model
+    expected = {
+        one.name if one.kind == "fact" else f"{one.name} is {one.kind}": type(one.verdict)
+        for one in prove_facts(model)
+    }
+    solver, answers = Solver(*installed()), {"unsat": FactProved, "sat": FactRefuted}
+    found = {
+        name: answers[
+            solver.answer(counting.script(model, claim), time.monotonic() + 600, decidable=True)
+        ]
+        for name, claim in counting.claims(model, model.facts)
+    }
+    assert found == expected
+
+
+def test_a_refuted_quorum_is_not_given_to_the_checker():
+    text = FLAGS.format("pass").replace(
+        "request Go\n", "request Go\n    quorum Q of N: size > total\n", 1
+    )
+    spec, certificate, checked = certified(text)
+    assert checked.status == "confirmed"
+    assert check_certificate(certificate, spec, options()).status == "undecided"

@@ -1,0 +1,124 @@
+"""Every axiom schema of the proof checker holds in the reference evaluator."""
+
+from itertools import product
+from random import Random
+
+import pytest
+from accordant.finite.evaluate import evaluate
+from accordant.finite.quorums import evaluate_condition
+from accordant.finite.structure import Structure
+from accordant.model import term as t
+from accordant.model.operations import at, contains, empty, entry, get, length, plus, unit
+from accordant.model.term import BOOL, INT, ONE, ZERO, Var
+from accordant.proofcheck import laws
+from accordant.proofcheck.terms import closed, substitute
+
+from tests.compiling import model_of
+from tests.prove.test_collection_laws import (
+    CLOCK,
+    INTS,
+    KEY,
+    NESTED,
+    PAIRS,
+    SET,
+    STATE,
+    _draw,
+)
+
+A, M, N = Var("A", INTS.sort), Var("M", CLOCK.sort), Var("N", CLOCK.sort)
+P, Q, F, X = Var("p", KEY), Var("q", KEY), Var("f", BOOL), Var("i_", INT)
+INSIDE = t.And((t.at_most(ZERO, X), t.negation(t.at_most(length(A), X))))
+ITEM = at(A, X, 0, INT)
+
+
+def assert_valid(law, count=150):
+    rng, variables = Random(0), sorted(t.free_variables(law), key=str)
+    for _ in range(count):
+        values = {variable: _draw(variable.sort, rng) for variable in variables}
+        assert evaluate(law, STATE, values), (law, values)
+
+
+@pytest.mark.parametrize("of", [INTS, PAIRS, NESTED], ids=lambda of: of.sort.name)
+def test_lists(of):
+    for law in laws.of_lists(of):
+        assert_valid(law)
+
+
+@pytest.mark.parametrize("of", [CLOCK, SET], ids=lambda of: of.sort.name)
+def test_maps(of):
+    for law in laws.of_maps(of):
+        assert_valid(law)
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        unit(INTS.sort, [t.arithmetic("+", ITEM, X)]),
+        t.ite(t.at_most(ONE, ITEM), unit(INTS.sort, [X]), empty(INTS.sort)),
+        plus(unit(INTS.sort, [ITEM]), unit(INTS.sort, [X])),
+    ],
+    ids=["each", "some", "two"],
+)
+def test_list_comprehensions(body):
+    join = t.Join((X,), t.ite(INSIDE, body, empty(INTS.sort)))
+    for law in laws.of_list_comprehension(INTS, join):
+        assert_valid(law, 400)
+
+
+def test_map_comprehensions():
+    body = t.ite(contains(M, [P]), entry(CLOCK.sort, [P], [get(N, [P], 0, ONE)]), empty(CLOCK.sort))
+    for law in laws.of_map_comprehension(CLOCK, t.Join((P,), body)):
+        assert_valid(law)
+
+
+@pytest.mark.parametrize("keys", [0, 1, 3])
+@pytest.mark.parametrize("factors", [(1,), (-1,), (1, -1), (2, -1, -3)])
+def test_comparisons_of_sums(factors, keys):
+    sums = [
+        t.Sum((P,), get(M, [P], 0, ZERO)),
+        t.Sum((Q,), t.ite(t.equal(P, Q), t.Number(-2), get(M, [Q], 0, ONE))),
+        t.Sum((P,), ONE),
+    ]
+    assert_valid(laws.comparison(list(zip(factors, sums, strict=False)), keys))
+
+
+@pytest.mark.parametrize("outer", [(), (0,), (1,), (1, 0), (1, 1)])
+def test_regrouping(outer):
+    assert_valid(laws.regrouping(t.Sum((P, F), t.ite(F, get(M, [P], 0, ZERO), ONE)), outer))
+
+
+def test_sums_over_integers():
+    one = t.Sum((X,), t.ite(INSIDE, ITEM, ZERO))
+    assert_valid(laws.shift(one))
+    assert_valid(laws.comparison([(1, one)], 2))
+    assert_valid(laws.of_ranges())
+
+
+def test_the_evaluator_would_notice_a_wrong_law():
+    with pytest.raises(AssertionError):
+        assert_valid(t.at_most(ONE, length(A)))
+
+
+@pytest.mark.parametrize("operator", ["=", "!=", "<", "<=", ">", ">="])
+def test_assumptions_about_parameters(operator):
+    model = model_of(
+        f"""
+        protocol P
+        parameter f: 2 * f + 1 {operator} total N or not (f // 2 <= 1)
+        role N:
+            durable x: int = f
+        """
+    )
+    (assumption,), role = model.assumptions, model.sort("N").sort
+    (formula,) = (law for _, law in laws.of_model(model) if "Sum" in repr(law))
+    for nodes, f in product(range(1, 6), range(6)):
+        state = Structure({role: tuple(range(nodes))}, {}, {laws.parameter("f").symbol: {(): f}})
+        expected = evaluate_condition(assumption.condition, 0, {"N": nodes}, {"f": f})
+        assert evaluate(formula, state, {}) == expected
+
+
+def test_substitution_captures_nothing():
+    x0, x1 = Var("x0", KEY), Var("x1", KEY)
+    other = t.Quantified("exists", (x0,), t.Not(t.Equal(x0, x1)))
+    assert evaluate(substitute(other, {x1: x0}), STATE, {x0: "k0"})
+    assert evaluate(closed(other), STATE, {})
