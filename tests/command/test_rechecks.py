@@ -12,6 +12,7 @@ import pytest
 import z3
 from accordant.api import proof, rechecks
 from accordant.api.interpreted import Interpreted
+from accordant.api.upgrade_plan import Plan
 from accordant.frontend import compile_file
 from accordant.proofcheck import solvers
 from accordant.proofcheck.certificate import Refused
@@ -258,6 +259,27 @@ def test_an_upgrade_is_checked():
     )
     assert run(*CHECK, "--from", "old.accord", "--mode", "rolling").code == 3
     assert "--from" in run(*CHECK).err
+
+
+def test_an_upgrade_cannot_declare_an_infinite_sum():
+    Path("old.accord").write_text(ONCE)
+    assert run(*CERTIFY, "--from", "old.accord", "--mode", "stop").code == 0
+    data = json.loads(Path("once.json").read_text())
+    data["upgrades"][0]["declarations"] = "invariant big: sum(1 for k: int where k >= 0) = 7\n"
+    Path("once.json").write_text(json.dumps(data))
+    refused = run(*CHECK, "--from", "old.accord")
+    assert (refused.code, "infinitely many" in refused.err) == (2, True)
+
+
+def test_a_rolling_upgrade_cannot_take_an_earlier_one_for_a_stop(monkeypatch):
+    versions = ("--from", "first.accord", "--from", "second.accord", "--mode", "rolling")
+    Path("first.accord").write_text(ONCE)
+    Path("second.accord").write_text(ONCE)
+    with monkeypatch.context() as patch:
+        patch.setattr(Plan, "earlier", ("stop",))
+        assert run(*CERTIFY, *versions).code == 0
+        assert run(*CHECK, *versions).code == 0
+    assert run(*CHECK, *versions).code == 3
 
 
 def test_a_declared_upgrade_is_checked():

@@ -1,6 +1,7 @@
 """The proof checker confirms what is true, and nothing else, whatever a certificate says."""
 
 import time
+from functools import reduce
 
 import pytest
 from accordant.certify.writing import certify
@@ -27,6 +28,7 @@ from msgspec.structs import replace
 from tests.compiling import compile_text
 
 Z3 = ("Z3", "any")
+DEEP = reduce(lambda term, _: ["not", term], range(400), "true")
 FLAGS = """
     protocol Flags
     request Go
@@ -61,6 +63,22 @@ TRUE = {
                 count += 1
                 added += 1
         safety counted: sum(n.count for n: N) = added
+        """,
+    "sum of a list": """
+        protocol Payments
+        request Pay(amount: int)
+        role N:
+            durable log: list int
+            on request Pay(amount) when amount > 0: log := log + [amount]
+        safety spent: forall n: N: sum(x for x in n.log) >= 0
+        """,
+    "sum against a total": """
+        protocol Budgets
+        request Spend
+        role N:
+            durable left: int = 10
+            on request Spend: left -= 1
+        safety bounded: sum(n.left for n: N) <= 10 * total N
         """,
     "sizes": """
         protocol Sizes
@@ -135,7 +153,9 @@ def test_no_property_is_a_hypothesis_of_the_initial_state():
     )
 
 
-@pytest.mark.parametrize("term", [0, "x0", "true) (assert false", ["any", "Int", 0], [], None, 1.5])
+@pytest.mark.parametrize(
+    "term", [0, "x0", "true) (assert false", ["any", "Int", 0], [], None, 1.5, DEEP]
+)
 def test_an_instance_must_be_a_closed_term_of_the_right_sort(term):
     spec, certificate, _ = certified(TRUE["lists"], Z3)
     name, found = next(

@@ -96,6 +96,7 @@ def check_proof(
                 plan.old if plan else (),
                 plan.mode if plan else None,
                 lambda part, done, total: call.advance(done, total, f"checking the proof ({part})"),
+                plan.earlier if plan else (),
             )
         except Refused as error:
             arguments = plan.arguments if plan else one.source.path

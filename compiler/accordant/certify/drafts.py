@@ -68,12 +68,12 @@ def _cores(results: Iterable[ObligationResult]) -> Cores:
     found: dict[tuple[str, str | None], frozenset[str]] = {}
     for result in (one for one in results if isinstance(one.verdict, Proved)):
         name, action = result.obligation.name, result.obligation.action
-        key = name, COROLLARY if result.corollary else action and action.name
+        key = name, COROLLARY if result.corollary else action.name if action else None
         found[key] = found.get(key, frozenset()) | result.uses
     return found
 
 
 def _others(model: Model, proved: Set[str]) -> tuple[str, ...]:
-    assertions = (one for action in model.actions for one in action.assertions)
-    names = (one.name for one in (*model.facts, *model.properties, *assertions))
+    names = [*(fact.name for fact in model.facts), *(claim.name for claim in model.properties)]
+    names += (one.name for action in model.actions for one in action.assertions)
     return tuple(name for name in dict.fromkeys(names) if name not in proved)

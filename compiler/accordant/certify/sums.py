@@ -7,7 +7,7 @@ from itertools import combinations, islice, permutations, product
 from typing import Final
 
 from accordant.certify.joins import subterms
-from accordant.model.term import INT, Sum, Term
+from accordant.model.term import INT, Number, Sum, Term
 from accordant.proofcheck import laws, smtlib
 from accordant.proofcheck.certificate import Comparison, Regrouping, SumLaw
 from accordant.proofcheck.encoding import Encoder
@@ -56,8 +56,13 @@ class Sums:
             for name, one in sums.items()
             for _ in range(1 + bool(stage and free_in_order(one)))
         ]
-        for factors in _FACTORS[stage]:
-            chosen = (combinations if len(factors) < 3 else permutations)(names, len(factors))
+        # A sum of constants is a multiple of the number of values.
+        constants = {one.body.value for one in sums.values() if isinstance(one.body, Number)}
+        scaled = ((1, -factor) for factor in sorted(constants - {0, 1}) if stage)
+        for factors in (*_FACTORS[stage], *scaled):
+            chosen = (combinations if factors[1:] in ((), (1,), (-1,)) else permutations)(
+                names, len(factors)
+            )
             for some in dict.fromkeys(chosen):
                 sorts = {tuple(v.sort for v in sums[name].variables) for name in some}
                 if len(sorts) == 1 and [*some[1:]] == sorted(some[1:]):

@@ -141,7 +141,7 @@ class _Counting:
         total = self._signature.declare(smtlib.name(f"total {sort}"), (), "Int")
         if isinstance(declared, RoleSort):
             return [(_Region(sort, total if declared.the is None else "1"),)]
-        return [(_Region(sort, total),), (_Region(sort, None),)][: 1 + used]
+        return [(_Region(sort, size),) for size in ((total, None) if used else (total,))]
 
     def _for_some(self, unknowns: Sequence[Var | Symbol], body: Term, regions: _Regions) -> Expr:
         """Return that `body` holds for some values of variables or constants."""

@@ -78,8 +78,9 @@ class Encoder:
         is_exact &= not any(_sort_name(sort) in names for sort in self.collections)
         found = self._laws(names)
         for hint in evidence.laws:
-            found[self.formula(closed(self._sum_law(hint, names)))] = None
-            names |= smtlib.atoms(tuple(found))
+            found[law := self.formula(closed(self._sum_law(hint, names)))] = None
+            names |= smtlib.atoms(law)
+        found |= self._laws(names) if evidence.laws else {}
         return Query(own, hypotheses, tuple(found), is_exact)
 
     def formula(self, formula: Term) -> Expr:
@@ -112,7 +113,7 @@ class Encoder:
             of_binder = self.collections.get(binder.sort)
             if isinstance(binder, t.Join) and isinstance(of_binder, ListSort):
                 yield from laws.of_list_comprehension(of_binder, binder)
-            elif isinstance(binder, t.Join) and of_binder is not None:
+            elif isinstance(binder, t.Join) and isinstance(of_binder, MapSort):
                 yield from laws.of_map_comprehension(of_binder, binder)
             elif [variable.sort for variable in binder.variables] == [t.INT]:
                 yield laws.of_ranges()

@@ -19,6 +19,9 @@ from accordant.proofcheck import smtlib
 from accordant.proofcheck.encoding import BadEvidence
 from accordant.proofcheck.smtlib import QUANTIFIERS, Binding, Expr, Signature
 
+_DEPTH: Final = 150
+"""How deeply a term of a certificate may be nested."""
+
 _BUILT_IN: Final = {
     **dict.fromkeys(("+", "-", "*", "div", "mod"), (("Int", "Int"), "Int")),
     **dict.fromkeys(("and", "or", "iff", "=>"), (("Bool", "Bool"), "Bool")),
@@ -61,7 +64,7 @@ class Ground:
         values = {name: term for (name, _), (term, _) in zip(rule.variables, terms, strict=True)}
         return smtlib.replaced(("=>", rule.atom, rule.body), values)
 
-    def _sorted(self, data: object) -> tuple[Expr, str]:
+    def _sorted(self, data: object, depth: int = 0) -> tuple[Expr, str]:
         """Return a closed term of a certificate, and its sort."""
         signature = self._signature
         match data:
@@ -73,8 +76,8 @@ class Ground:
                 return signature.declare(smtlib.name_of("any", f"{sort}{number}"), (), sort), sort
             case str():
                 return self._sorted([data])
-            case [str(head), *rest]:
-                pairs = [self._sorted(part) for part in rest]
+            case [str(head), *rest] if depth < _DEPTH:
+                pairs = [self._sorted(part, depth + 1) for part in rest]
                 sorts = tuple(sort for _, sort in pairs)
                 last = sorts[-1] if sorts else ""
                 generic = {"=": ((last, last), "Bool"), "ite": (("Bool", last, last), last)}

@@ -210,7 +210,7 @@ def comparison(sums: Sequence[tuple[int, t.Sum]], keys: int) -> Term:
     known = (t.ite(is_new(key, listed[:i]), summand(key), ZERO) for i, key in enumerate(listed))
     other = variables("w", sorts)
     positive = t.exists(other, _both(is_new(other, listed), _less(ZERO, summand(other))))
-    return _given(_less(reduce(_plus, known, ZERO), reduce(_plus, total)), positive)
+    return _given(_less(reduce(_plus, [ZERO, *known]), reduce(_plus, total)), positive)
 
 
 def regrouping(one: t.Sum, outer: Sequence[int]) -> Term:

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import Compiled, compile_source
 from accordant.model.system import Fact, Model, Requested
+from accordant.model.term import Join, Sum, subterms
 from accordant.proofcheck.certificate import Refused, Upgrade, Version
 from accordant.proofcheck.obligations import Case, Subject
 from accordant.syntax import parse, tree
@@ -31,7 +32,7 @@ def extended(spec: Compiled, version: Version) -> Compiled:
     """Return a spec with the declarations that were inferred for it. Raises `Refused`."""
     if version.sha256 != digest(spec):
         raise Refused(
-            f"it was written for another text ({version.file}) than that of {spec.source.path}"
+            f"{spec.source.path} has another text than {version.file} had when it was written"
         )
     if not version.declarations:
         return spec
@@ -84,6 +85,9 @@ def of_upgrade(
             x for x in (*composed.facts, *composed.lemmas) if x.property.name in upgrade.lemmas
         ]
         model = composed.extended(lemmas, upgrade.declarations).model
+        parts = (part for claim in model.properties for part in subterms(claim.formula))
+        if upgrade.declarations and any(isinstance(part, Sum | Join) for part in parts):
+            composed.check_finite(upgrade.declarations)  # the laws hold of finite sums only
     except SpecError as error:
         raise _wrong(error) from None
     if composed.gaps:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
+from itertools import zip_longest
 from typing import TypeAlias, get_args
 
 from accordant.frontend import Compiled
@@ -55,10 +56,12 @@ def check_certificate(
     previous: Sequence[Compiled] = (),
     mode: Mode | None = None,
     progress: Progress = lambda part, done, total: None,
+    declared: Sequence[Mode | None] = (),
 ) -> Checked:
     """Check all claims of a spec, and its upgrade from `previous` versions. Raises `Refused`.
 
-    That must be proved in `mode`, or in one that includes it; without a mode, in any.
+    That must be proved in `mode`, or in one that includes it; without a mode, in any. `declared`
+    are the modes that the earlier versions name for their own upgrades.
     """
     new = subjects.extended(spec, certificate.spec)
     if len(previous) != len(certificate.previous):
@@ -69,7 +72,7 @@ def check_certificate(
             else "it does not cover the upgrade"
         )
     old = list(map(subjects.extended, previous, certificate.previous))
-    modes = {upgrade.mode for upgrade in certificate.upgrades}
+    modes = {upgrade.mode for upgrade in certificate.upgrades if _covers(upgrade, declared)}
     if certificate.upgrades and not old:
         raise Refused("it is damaged: it has an upgrade, but no earlier version")
     own = spec.model.with_marks
@@ -86,6 +89,14 @@ def check_certificate(
         missing = Verdict("the upgrade", "undecided", "the certificate does not prove it")
         parts[mode or "upgrade"] = (missing,)
     return Checked(*options.solver, parts)
+
+
+def _covers(upgrade: Upgrade, declared: Sequence[Mode | None]) -> bool:
+    """Whether it takes an earlier upgrade to be a full stop only where `verify` may do so."""
+    return all(
+        taken != "stop" or named == "stop" or (named is None and upgrade.mode == "stop")
+        for taken, named in zip_longest(upgrade.earlier, declared)
+    )
 
 
 def _omissions(subject: Subject, proof: Proof, claims: Iterable[str]) -> list[Verdict]:

@@ -88,6 +88,10 @@ class Composed(Compiled):
             if isinstance(action.trigger, Requested) and action.trigger.request in requests
         )
 
+    def check_finite(self, text: str) -> None:
+        """Raise `SpecError` if an invariant in `text` has a sum or a quantifier without bounds."""
+        _check_written(self.extended((), text).whole, len(self.whole.properties))
+
     def extended(self, lemmas: Iterable[Lemma] = (), text: str = "") -> Composed:
         """Return the composition with more facts and invariants.
 
