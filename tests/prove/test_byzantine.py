@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import accordant
 import pytest
 from accordant.frontend import compile_file
 from accordant.model.system import Model
@@ -115,3 +116,25 @@ def test_a_scenario_has_no_more_liars_than_there_may_be(tmp_path: Path) -> None:
     assert verdict.reason == "2 of Node forge messages, more than may be faulty"
     built = model(tmp_path, "size >= f", "f < total Node", liars=2)
     assert isinstance(decide(built, built.scenarios[0], 20.0).verdict, Reachable)
+
+
+BROADCAST = """\
+protocol Broadcast
+byzantine at most 1 of N
+request Go
+message M{link}
+function reached(a: N, b: N): bool = sent M from a to b
+role N:
+    on request Go: broadcast M to N
+safety of_all: forall a, b, c: N: reached(a, b) implies reached(a, c)
+safety of_correct: forall a, b, c: N: a is correct and reached(a, b) implies reached(a, c)
+"""
+
+
+@pytest.mark.parametrize("link", ["", " fifo"])
+def test_a_faulty_node_sends_a_broadcast_message_to_one_node(link: str, tmp_path: Path) -> None:
+    path = tmp_path / "broadcast.accord"
+    path.write_text(BROADCAST.format(link=link))
+    result = accordant.verify(path, jobs=1)
+    assert result.claim("of_all").status == "refuted"
+    assert result.claim("of_correct").status == "proved"

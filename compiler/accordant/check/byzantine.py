@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 
 from accordant.check import checked, walk
 from accordant.check.arithmetic import Arithmetic
+from accordant.check.mentions import nodes
 from accordant.check.symbols import Symbols
 from accordant.check.types import RoleType
 from accordant.diagnostics import Code, Label
@@ -40,6 +41,17 @@ def most_faulty(
                 (Label(declaration.span, "its nodes may be faulty"),),
             )
     return checked.Byzantine(role, limit, declaration.doc, declaration.span)
+
+
+def with_forgeries(
+    symbols: Symbols, protocol: tree.Protocol, message: str, channel: checked.Channel
+) -> checked.Channel:
+    """Return a channel that records receivers if a formula could see a forgery reach only some."""
+    if channel.broadcast_only and channel.sender.name in symbols.declarations.byzantine:
+        events = (one for one in nodes(protocol) if isinstance(one, tree.SentExpression))
+        if any(e.kind == "sent" and e.message.text == message and e.receiver for e in events):
+            return checked.Channel(channel.sender, channel.receiver, broadcast_only=False)
+    return channel
 
 
 def check_speaks_of_correct_nodes(symbols: Symbols, body: checked.Expression) -> None:

@@ -78,7 +78,8 @@ class Channel(Struct, frozen=True):
     """One pair of roles between which a message travels.
 
     `broadcast_only`: every statement that sends the message on this channel broadcasts it, so
-    whoever is in the receiving role was sent it and the receiver need not be recorded.
+    whoever is in the receiving role was sent it and the receiver need not be recorded. A faulty
+    node can send to one receiver, so for a Byzantine sender no formula may name the receiver.
     """
 
     sender: RoleType

@@ -13,7 +13,7 @@ from typing import Literal, cast
 from msgspec.structs import replace
 
 from accordant.check import arithmetic, checked, clocks, links, objects
-from accordant.check.byzantine import check_speaks_of_correct_nodes, most_faulty
+from accordant.check.byzantine import check_speaks_of_correct_nodes, most_faulty, with_forgeries
 from accordant.check.constants import assumption
 from accordant.check.declarations import Declarations, gather
 from accordant.check.defaults import Defaults
@@ -281,8 +281,10 @@ class _ProtocolCheck:
             fields = symbols.types.fields(d.fields, "a message", compound=True)
             name = d.name.text
             order, reliable = links.of_message(d, network, self.diagnostics)
+            seen = self.channels.channels(name)
+            channels = tuple(with_forgeries(symbols, self.protocol, name, one) for one in seen)
             symbols.messages[name] = checked.Message(
-                name, fields, self.channels.channels(name), d.doc, d.span, order, reliable
+                name, fields, channels, d.doc, d.span, order, reliable
             )
         for d in self.declarations.signatures("request"):
             fields = symbols.types.fields(d.fields, "a request", compound=True)

@@ -5,8 +5,9 @@ may at any time send any message that its role can send, with any values, to any
 for each way that a message of the role goes. It only adds to what was ever sent. That the sender
 is who it says is taken for granted: nobody sends in the name of another. A faulty node has the
 handlers of its role as well; what is in its variables means nothing, and properties speak of
-correct nodes. A message that is only ever broadcast is recorded as sent to all; a faulty node that
-tells some nodes one thing and others another is one that sent both, and each node received one.
+correct nodes. A message that is only ever broadcast is recorded as sent to all, unless a formula
+names its receiver; a faulty node that tells some nodes one thing and others another is one that
+sent both, and each node received one.
 On a link without duplicates, the copy is pending for one receiver only.
 """
 
