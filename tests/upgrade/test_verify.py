@@ -261,3 +261,25 @@ def test_a_rollback_that_loses_data_is_noted(back: tuple[str, ...]) -> None:
     result = check(METER, in_seconds("on upgrade: seconds := 60 * old(minutes)", *back))
     notes = result.data["upgrade"]["notes"]
     assert any("rolling back resets `minutes`" in note for note in notes) == (not back)
+
+
+def test_a_stop_keeps_a_message_that_only_the_old_version_sends_reliably() -> None:
+    old = """\
+protocol Orders
+request Place(amount: int)
+message Add(amount: int) reliable
+role Client:
+    on request Place(amount): send Add(amount) to Server
+role Server single:
+    durable total: int
+    on Add(amount): total += max(amount, 0)
+safety positive: Server.total >= 0
+"""
+    new = edited(
+        old,
+        (" reliable", ""),
+        ("Place(amount):", "Place(amount) when amount > 0:"),
+        ("max(amount, 0)", "amount"),
+        ("safety", "invariant validated: forall x: int: sent Add(x) implies x > 0\nsafety"),
+    )
+    assert check(old, new, mode="stop").claim("stop").status == "refuted"
