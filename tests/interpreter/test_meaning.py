@@ -150,3 +150,17 @@ def test_an_infinite_quantifier_is_undecided_and_no_violation():
     )
     found = search(Machine(Spec(source(text))))
     assert (found.violation, list(found.undecided)) == (None, ["s"])
+
+
+def test_a_message_to_nobody_is_not_evaluated():
+    text = """request Go
+message M(x: int)
+role N:
+    xs: list int
+    peers: set N
+    on request Go: send M(xs[1]) to peers
+    on M(x): pass
+invariant alone: forall n: N: n.peers = {}"""
+    compiled, report = verified(text)
+    assert [result.status for result in report.properties] == ["proved", "proved"]
+    assert interpret(compiled, report).disagreement is None

@@ -356,9 +356,8 @@ def _sending(message: tree.Message, receivers: Run, role: str, scope: Scope) -> 
 
     def run(f: Frame) -> None:
         assert f.activation is not None
-        values = fields(f)
-        for receiver in receivers(f):
-            send(f.state, name, order, (f.node, receiver, *values), f.activation.loops)
+        for receiver in receivers(f):  # with no receiver, the fields are not evaluated
+            send(f.state, name, order, (f.node, receiver, *fields(f)), f.activation.loops)
 
     return run, {}
 
