@@ -37,6 +37,7 @@ def false_proof(monkeypatch):
 
 
 def answer_always(monkeypatch, answer):
+    monkeypatch.setattr("accordant.proofcheck.check._ALONE", float("inf"))  # no other process
     monkeypatch.setattr(solvers.Solver, "answer", lambda *arguments, **options: answer)
 
 

@@ -24,7 +24,7 @@ from accordant.errors import UsageError
 from accordant.frontend import compile_within
 from accordant.interrupts import interruptible
 from accordant.model.system import Model
-from accordant.proofcheck.certificate import Certificate, Refused
+from accordant.proofcheck.certificate import Refused
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import SPEC, Checked, check_certificate, label
 from accordant.report.ci.outcome import Outcome
@@ -113,7 +113,7 @@ def check_proof(
         status = checked.status
         if status == "confirmed" and not (obligations and safety_claims(one)):
             status = "nothing checked"  # the encoding has obligations of its own
-        uncovered = tuple(_uncovered(one.model, given))
+        uncovered = tuple(_uncovered(one.model))
         data = {
             "file": one.source.path,
             "protocol": one.model.name,
@@ -144,13 +144,8 @@ def check_proof(
         return call.report(result)
 
 
-def _uncovered(model: Model, certificate: Certificate) -> Iterator[str]:
-    for claim in model.linearizabilities:
-        if claim.marks is None:
-            yield f"linearizable {claim.name}"
-        else:
-            unmarked = (label(one) for one in certificate.upgrades if not one.marks)
-            yield from (f"linearizable {claim.name} in the upgrade ({mode})" for mode in unmarked)
+def _uncovered(model: Model) -> Iterator[str]:
+    yield from (f"linearizable {c.name}" for c in model.linearizabilities if c.marks is None)
     yield from (f"possible {claim.name}" for claim in model.possibilities)
     yield from (f"eventually {claim.name}" for claim in model.eventualities)
     yield from (f"scenario {claim.name}" for claim in model.scenarios)

@@ -8,6 +8,8 @@ from functools import partial
 from itertools import zip_longest
 from typing import TypeAlias, get_args
 
+from msgspec.structs import replace
+
 from accordant.frontend import Compiled
 from accordant.proofcheck import counting, subjects
 from accordant.proofcheck.certificate import Certificate, Mode, Proof, Refused, Upgrade
@@ -80,7 +82,9 @@ def check_certificate(
     work = {SPEC: (Subject(new.model.with_marks), certificate.proof, claims)}
     for upgrade in certificate.upgrades:
         subject, claims = subjects.of_upgrade(old, new, upgrade)
-        work[label(upgrade)] = subject, upgrade.proof, claims
+        marked = (claim.name for claim in subject.model.linearizabilities if claim.marks)
+        omitted = (*upgrade.proof.omitted, *(() if upgrade.marks else marked))
+        work[label(upgrade)] = subject, replace(upgrade.proof, omitted=omitted), claims
     parts = {}
     for name, (subject, proof, claims) in work.items():
         task = Task(subject, proof.omitted, proof.corollaries, Listed(proof), options)
