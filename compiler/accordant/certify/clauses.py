@@ -107,10 +107,11 @@ class Clauses:
                     for one, other in ((left, right), (right, left)):
                         if one in self.sorts and one not in smtlib.atoms(other):
                             rest = tuple(x for x in clause.literals if x is not literal)
-                            parts = (
-                                smtlib.replaced(x, {one: other}) for x in (rest, clause.origins)
+                            literals, origins = (
+                                tuple(smtlib.replaced(x, {one: other}) for x in some)
+                                for some in (rest, clause.origins)
                             )
-                            return self._solved(Clause(*map(tuple, parts)))
+                            return self._solved(Clause(literals, origins))
         return clause
 
 

@@ -111,7 +111,9 @@ class Ground:
         return atom if sign else ("not", atom)
 
     def _quantifier(self, formula: Expr, sign: bool, scope: Mapping[str, str]) -> Expr:
-        (kind, binding, body), free, key = _canonical(formula, scope)
+        canonical, free, key = _canonical(formula, scope)
+        assert isinstance(canonical, tuple)
+        kind, binding, body = canonical
         own, bound = tuple(free.values()), cast(Binding, binding)
         sorts, names = [sort for _, sort in own], [name for name, _ in own]
         key, inner = f"{sign} {key}", dict((*own, *bound))
