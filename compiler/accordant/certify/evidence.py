@@ -121,7 +121,7 @@ class Finder:
         has_sums: bool,
         until: float,
     ) -> Evidence | None:
-        own = {one.name for one in (*self.model.properties, *self.model.facts)}
+        own = {p.name for p in self.model.properties} | {f.name for f in self.model.facts}
         own.update(one.name for action in self.model.actions for one in action.assertions)
         uses = (
             n for n in obligation.hypotheses if n in core.uses or (attempt.wide and n not in own)
