@@ -6,28 +6,39 @@ Limits count the solver's steps, so an answer does not depend on how busy the ma
 from __future__ import annotations
 
 import hashlib
+import math
 import time
 from collections.abc import Mapping
 from contextlib import suppress
 from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal, NamedTuple, TypeAlias
 
 Answer: TypeAlias = Literal["unsat", "sat", "unknown"]
 Options: TypeAlias = Mapping[str, str | int | bool]
 
-_ATTEMPTS: Final[Mapping[str, tuple[Options, ...]]] = {
-    "cvc5": (
-        {"enum-inst": "true", "rlimit": 30_000},
-        {"finite-model-find": "true", "rlimit": 30_000},
-    ),
-    "Z3": ({"rlimit": 5_000_000}, {"rlimit": 20_000_000, "random_seed": 1}),
-}
-"""How a script with quantifiers is tried, in turn."""
 
-_DECIDABLE: Final[Mapping[str, Options]] = {
-    "cvc5": {"rlimit": 3_000_000},
-    "Z3": {"rlimit": 100_000_000},
+class _Attempt(NamedTuple):
+    """Options, and a time limit for where the solver does not count its steps.
+
+    If it does not `prove`, only a model counts: no confirmation depends on its short time limit.
+    """
+
+    options: Options
+    seconds: float = math.inf
+    proves: bool = True
+
+
+_QUANTIFIED: Final = {
+    "cvc5": (
+        _Attempt({"enum-inst": "true", "rlimit": 30_000}, 20.0),
+        _Attempt({"finite-model-find": "true", "rlimit": 10_000}, 1.0, proves=False),
+    ),
+    "Z3": (_Attempt({"rlimit": 5_000_000}), _Attempt({"rlimit": 20_000_000, "random_seed": 1})),
+}
+_DECIDABLE: Final = {
+    "cvc5": (_Attempt({"rlimit": 3_000_000}),),
+    "Z3": (_Attempt({"rlimit": 100_000_000}),),
 }
 
 _REMEMBERED: Final = 200_000
@@ -58,10 +69,11 @@ class Solver:
         if digest.encode() in self._known:
             return "unsat"
         answer: Answer = "unknown"
-        for options in (_DECIDABLE[self.name],) if decidable else _ATTEMPTS[self.name]:
-            milliseconds = int(min(1000 * (deadline - time.monotonic()), 2**31 - 1))
+        for options, seconds, proves in (_DECIDABLE if decidable else _QUANTIFIED)[self.name]:
+            milliseconds = int(1000 * min(deadline - time.monotonic(), seconds, 2**21))
             if answer == "unknown" and milliseconds > 0:
                 answer = (_cvc5 if self.name == "cvc5" else _z3)(script, options, milliseconds)
+                answer = answer if proves or answer == "sat" else "unknown"
         if answer == "unsat":
             self._known.add(digest.encode())
             self._remember(digest)
