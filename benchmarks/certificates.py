@@ -27,12 +27,12 @@ def main() -> None:
     """Print a line for each spec."""
     for spec in sys.argv[1:] or sorted(map(str, Path("specs").glob("*.accord"))):
         with tempfile.TemporaryDirectory() as folder:
-            file, limits = Path(folder, "proof.json"), {"jobs": 1, "timeout": 3600}
-            verify = partial(accordant.verify, spec, cache=folder, **limits)
+            file = Path(folder, "proof.json")
+            verify = partial(accordant.verify, spec, cache=folder, jobs=1, timeout=3600)
             proving = seconds(verify)
             writing = seconds(partial(verify, certificate=file))
             checking = seconds(
-                partial(accordant.check_proof, file, spec=spec, cache=False, **limits)
+                partial(accordant.check_proof, file, spec=spec, cache=False, jobs=1, timeout=3600)
             )
         print(
             f"{Path(spec).stem:26} verify {proving:6.1f} s   "

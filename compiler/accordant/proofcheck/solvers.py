@@ -31,7 +31,7 @@ class _Attempt(NamedTuple):
 
 _QUANTIFIED: Final = {
     "cvc5": (
-        _Attempt({"enum-inst": "true", "rlimit": 30_000}, 20.0),
+        _Attempt({"enum-inst": "true", "rlimit": 30_000}, 10.0),
         _Attempt({"finite-model-find": "true", "rlimit": 10_000}, 1.0, proves=False),
     ),
     "Z3": (_Attempt({"rlimit": 5_000_000}), _Attempt({"rlimit": 20_000_000, "random_seed": 1})),

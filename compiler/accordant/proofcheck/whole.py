@@ -78,7 +78,7 @@ def check_certificate(
     if certificate.upgrades and not old:
         raise Refused("it is damaged: it has an upgrade, but no earlier version")
     own = spec.model.with_marks
-    claims = {one.name for one in (*own.facts, *own.properties)}
+    claims = {fact.name for fact in own.facts} | {claim.name for claim in own.properties}
     work = {SPEC: (Subject(new.model.with_marks), certificate.proof, claims)}
     for upgrade in certificate.upgrades:
         subject, claims = subjects.of_upgrade(old, new, upgrade)

@@ -178,6 +178,7 @@ class Pairing:
         merged = replace(new, fields=tuple(fields))
         if not isinstance(new, checked.Message):
             return replace(merged, roles=tuple(dict.fromkeys((*new.roles, *old.roles))))
+        assert isinstance(old, checked.Message)
         ways: dict[tuple[types.RoleType, types.RoleType], bool] = {}
         for way in (*new.channels, *old.channels):
             ends = way.sender, way.receiver
