@@ -21,12 +21,16 @@ from accordant.model.system import Model
 from accordant.model.term import Sum, symbols_of
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.certificate import Evidence
+from accordant.proofcheck.check import NoEvidence
 from accordant.proofcheck.encoding import Encoder
 from accordant.proofcheck.instances import Ground
 from accordant.proofcheck.obligations import Obligation
 
 _BUILT_IN: Final = (": irreflexive", ": transitive", ": total")
 """The axioms of an order that a query without quantifiers does not need."""
+
+_ALL: Final = 40
+"""With more hypotheses at once, cvc5 can run on past its limits."""
 
 _CONSTRUCTORS: Final = ("unit", "entry", "+", "slice", "prefix")
 
@@ -93,6 +97,8 @@ class Finder:
                 if self.cache:
                     self.cache.put(key, found)
                 yield found
+        if len(obligation.hypotheses) > _ALL:
+            raise NoEvidence
         yield Evidence(tuple(obligation.hypotheses))
 
     def _core(self, obligation: Obligation) -> tuple[str, ...]:

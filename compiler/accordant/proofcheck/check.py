@@ -42,6 +42,10 @@ class Verdict:
     script: str | None = None
 
 
+class NoEvidence(Exception):
+    """A source has given up, so the failure of what it offered says nothing against the proof."""
+
+
 class Source(Protocol):
     """Offers evidence, until some of it confirms the obligation. It is not trusted."""
 
@@ -129,10 +133,14 @@ class _Checker:
         else:
             obligation = self._steps[number - facts]
             verdict = Verdict(obligation.name, "rejected", "the certificate has no entry for it")
-            for evidence in self._task.source(obligation, self._encoder, options.until):
-                verdict = replace(self._step(obligation, evidence), evidence=evidence)
-                if verdict.status == "confirmed":
-                    break
+            try:
+                for evidence in self._task.source(obligation, self._encoder, options.until):
+                    verdict = replace(self._step(obligation, evidence), evidence=evidence)
+                    if verdict.status == "confirmed":
+                        break
+            except NoEvidence:
+                reason = OUT_OF_TIME if time.monotonic() >= options.until else "no proof was found"
+                verdict = replace(verdict, status="undecided", reason=reason)
         return verdict if options.scripts else replace(verdict, script=None)
 
     def _fact(self, name: str, claim: Term) -> Verdict:

@@ -1,6 +1,6 @@
 """The solver that answers scripts: cvc5 if it is installed, and otherwise Z3.
 
-Limits count the solver's steps, so an answer does not depend on how busy the machine is.
+Limits count the solver's steps, so an answer seldom depends on how busy the machine is.
 """
 
 from __future__ import annotations
@@ -19,20 +19,16 @@ Options: TypeAlias = Mapping[str, str | int | bool]
 
 
 class _Attempt(NamedTuple):
-    """Options, and a time limit for where the solver does not count its steps.
-
-    If it does not `prove`, only a model counts: no confirmation depends on its short time limit.
-    """
+    """Options, and a time limit for where the solver does not count its steps."""
 
     options: Options
     seconds: float = math.inf
-    proves: bool = True
 
 
 _QUANTIFIED: Final = {
     "cvc5": (
         _Attempt({"enum-inst": "true", "rlimit": 30_000}, 10.0),
-        _Attempt({"finite-model-find": "true", "rlimit": 10_000}, 1.0, proves=False),
+        _Attempt({"finite-model-find": "true", "rlimit": 30_000}, 3.0),
     ),
     "Z3": (_Attempt({"rlimit": 5_000_000}), _Attempt({"rlimit": 20_000_000, "random_seed": 1})),
 }
@@ -69,11 +65,10 @@ class Solver:
         if digest.encode() in self._known:
             return "unsat"
         answer: Answer = "unknown"
-        for options, seconds, proves in (_DECIDABLE if decidable else _QUANTIFIED)[self.name]:
+        for options, seconds in (_DECIDABLE if decidable else _QUANTIFIED)[self.name]:
             milliseconds = int(1000 * min(deadline - time.monotonic(), seconds, 2**21))
             if answer == "unknown" and milliseconds > 0:
                 answer = (_cvc5 if self.name == "cvc5" else _z3)(script, options, milliseconds)
-                answer = answer if proves or answer == "sat" else "unknown"
         if answer == "unsat":
             self._known.add(digest.encode())
             self._remember(digest)
