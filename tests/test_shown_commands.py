@@ -32,6 +32,7 @@ SYNOPSIS = re.compile(r"\b[A-Z][A-Z_]+\b|[…|\[]")
 
 ARGUMENTS = {
     "accordant torture raft": "--seconds 1",
+    "python -m benchmarks.certificates": "specs/causal_broadcast.accord",
     "python -m benchmarks.soundness": "pattern_inside_some",
     "python -m benchmarks.kv": "--seconds 0.2 --failovers 1",
     "python -m benchmarks.kv --profile": "--seconds 0.5",
