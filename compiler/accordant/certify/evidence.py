@@ -97,9 +97,10 @@ class Finder:
                 if self.cache:
                     self.cache.put(key, found)
                 yield found
+        yield replace(core, finite=True)
         if len(obligation.hypotheses) > _ALL:
             raise NoEvidence
-        yield Evidence(tuple(obligation.hypotheses))
+        yield Evidence(tuple(obligation.hypotheses), finite=True)
 
     def _core(self, obligation: Obligation) -> tuple[str, ...]:
         """Return the prover's core, and the background that its encodings have built in."""

@@ -47,12 +47,14 @@ class Evidence(_Part, frozen=True):
     """Why one obligation holds: the names of the hypotheses that it `uses`, and hints.
 
     Each of `instances` is a list: the name of a quantifier, and a term for each of its variables.
-    If they are given, the solver gets them and no quantifiers.
+    If they are given, the solver gets them and no quantifiers. `finite` asks cvc5 to try its finite
+    model finder too, which can run on past its limits.
     """
 
     uses: tuple[str, ...] = ()
     laws: tuple[SumLaw, ...] = ()
     instances: tuple[list[Any], ...] | None = None
+    finite: bool = False
 
 
 class Proof(_Part, frozen=True):

@@ -156,7 +156,8 @@ class _Checker:
             query = self._encoder.query(obligation, evidence)
             if evidence.instances is None:
                 wrong = "it does not follow from the hypotheses that it uses" * query.is_exact
-                return self._ask(name, signature.script(query.formulas), wrong, decidable=False)
+                script = signature.script(query.formulas)
+                return self._ask(name, script, wrong, decidable=False, finite=evidence.finite)
             ground = Ground(signature, query.formulas)
             instances = map(ground.instance, evidence.instances)
             script = signature.script((*ground.facts, *instances), ground=True)
@@ -164,10 +165,12 @@ class _Checker:
             return Verdict(name, "rejected", str(error))
         return self._ask(name, script, "it does not follow from its instances", decidable=True)
 
-    def _ask(self, name: str, script: str, wrong: str, *, decidable: bool) -> Verdict:
+    def _ask(
+        self, name: str, script: str, wrong: str, *, decidable: bool, finite: bool = False
+    ) -> Verdict:
         """`wrong` is what a model of the script shows; empty if it shows nothing."""
         until = self._task.options.until
-        answer = self._solver.answer(script, until, decidable=decidable)
+        answer = self._solver.answer(script, until, decidable=decidable, finite=finite)
         if answer == "unsat":
             return Verdict(name, "confirmed", script=script)
         if answer == "sat" and wrong:

@@ -59,7 +59,9 @@ class Solver:
             if memory is not None and len(self._known) > _REMEMBERED:
                 memory.unlink()
 
-    def answer(self, script: str, deadline: float, *, decidable: bool) -> Answer:
+    def answer(
+        self, script: str, deadline: float, *, decidable: bool, finite: bool = False
+    ) -> Answer:
         """Decide a script, unless `time.monotonic` reaches the deadline."""
         digest = hashlib.sha256(f"{self.name} {self._release}\n{script}".encode()).hexdigest()
         if digest.encode() in self._known:
@@ -67,7 +69,8 @@ class Solver:
         answer: Answer = "unknown"
         for options, seconds in (_DECIDABLE if decidable else _QUANTIFIED)[self.name]:
             milliseconds = int(1000 * min(deadline - time.monotonic(), seconds, 2**21))
-            if answer == "unknown" and milliseconds > 0:
+            wanted = finite or "finite-model-find" not in options
+            if wanted and answer == "unknown" and milliseconds > 0:
                 answer = (_cvc5 if self.name == "cvc5" else _z3)(script, options, milliseconds)
         if answer == "unsat":
             self._known.add(digest.encode())
