@@ -5,16 +5,18 @@ import pytest
 
 from tests.compiling import ROOT
 
-LARGE = {"logless_reconfiguration", "multi_paxos", "raft", "viewstamped_replication"}
+LARGE = {"logless_reconfiguration", "multi_paxos", "viewstamped_replication"}
 """Each of these takes minutes."""
 
 UNDECIDED = pytest.mark.xfail(
-    raises=AssertionError, strict=True, reason="no instances are found; see docs/certificates.md"
+    raises=AssertionError,
+    strict=True,
+    reason="an obligation is undecided; see docs/certificates.md",
 )
 
 
 def case(spec):
-    if spec.stem == "primary_backup":
+    if spec.stem in ("primary_backup", "raft"):
         return pytest.param(spec, id=spec.stem, marks=[pytest.mark.slow, UNDECIDED])
     mark = pytest.mark.slow if spec.stem in LARGE else pytest.mark.ci
     return pytest.param(spec, id=spec.stem, marks=mark)

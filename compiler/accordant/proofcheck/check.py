@@ -27,6 +27,9 @@ OUT_OF_TIME: Final = "the time limit was reached"
 _ALONE: Final = 1.0
 """Seconds of work in this process before others are started."""
 
+_LARGE: Final = 500
+"""More obligations go to a process that can be ended: on large specs cvc5 can ignore its limits."""
+
 _BATCH: Final = 20
 """Obligations that a process gets at a time."""
 
@@ -95,8 +98,8 @@ def check(
     """Return the verdict on every obligation. Raises `Refused` for a wrong corollary."""
     checker, options = _Checker(task), task.options
     names, found = checker.names, dict[int, Verdict]()
-    alone = time.monotonic() + _ALONE
-    while len(found) < len(names) and (options.jobs == 1 or time.monotonic() < alone):
+    alone, inside = time.monotonic() + _ALONE, options.jobs == 1 and len(names) <= _LARGE
+    while len(found) < len(names) and (inside or time.monotonic() < alone):
         found |= checker([len(found)])
         progress(len(found), len(names))
     rest = range(len(found), len(names))
