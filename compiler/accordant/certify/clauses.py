@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
+from itertools import product
 from typing import Literal, TypeAlias
 
 from accordant.proofcheck import smtlib
@@ -30,10 +32,14 @@ class Clauses:
     """The clauses of a query. `sorts` has their variables, which are universally quantified."""
 
     def __init__(
-        self, ground: Ground, laws: Ground, fixed: Mapping[str, Mapping[int, Expr]]
+        self, ground: Ground, laws: Ground, fixed: Mapping[str, Mapping[int, Expr]], most: int = 0
     ) -> None:
-        """`fixed` has terms for some variables of some rules, by their positions."""
-        self._rules, self._fixed = ground.rules, fixed
+        """`fixed` has terms for some variables of some rules, by their positions.
+
+        A disjunction of several quantified parts is multiplied out if that gives at `most` so many
+        clauses. Otherwise the parts stay atoms, which hides their premises from the search.
+        """
+        self._rules, self._fixed, self._most = ground.rules, fixed, most
         self.sorts: dict[str, str] = {}
         self.all = [self._solved(c) for fact in ground.facts for c in self._clauses(fact)]
         self._add_rules()
@@ -94,10 +100,19 @@ class Clauses:
         inner = [part for part in parts if not self._rules.keys().isdisjoint(smtlib.atoms(part))]
         if not inner and self.variables(formula):
             inner = [part for part in parts if len([*_operands(part, "and")]) > 1]
-        if len(inner) != 1 or (len(parts) == 1 and _head(parts[0]) not in self._rules):
+        if not inner or (len(parts) == 1 and _head(parts[0]) not in self._rules):
             return [Clause(tuple(parts))]
-        others = tuple(part for part in parts if part is not inner[0])
-        return [replace(c, literals=(*others, *c.literals)) for c in self._clauses(inner[0])]
+        cases = [self._clauses(part) for part in inner]
+        if len(inner) > 1 and math.prod(map(len, cases)) > self._most:
+            return [Clause(tuple(parts))]
+        others = tuple(part for part in parts if part not in inner)
+        return [
+            Clause(
+                (*others, *(literal for one in case for literal in one.literals)),
+                tuple(origin for one in case for origin in one.origins),
+            )
+            for case in product(*cases)
+        ]
 
     def _solved(self, clause: Clause) -> Clause:
         """Apply the one-point rule: Z3 would do so without saying which term it took."""

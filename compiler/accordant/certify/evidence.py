@@ -30,7 +30,7 @@ _BUILT_IN: Final = (": irreflexive", ": transitive", ": total")
 """The axioms of an order that a query without quantifiers does not need."""
 
 _ALL: Final = 40
-"""With more hypotheses at once, cvc5 can run on past its limits."""
+"""With more hypotheses at once, cvc5 has no chance."""
 
 _CONSTRUCTORS: Final = ("unit", "entry", "+", "slice", "prefix")
 
@@ -39,7 +39,8 @@ class _Attempt(NamedTuple):
     """E-matching by a tactic, or so much work of model-based instantiation.
 
     `lists`: the laws of lists to use. `wide`: with all axioms.
-    `sums`: the stage of the laws about sums.
+    `sums`: the stage of the laws about sums. `product`: into how many clauses a formula may be
+    multiplied out.
     """
 
     how: Tactic | int
@@ -47,11 +48,13 @@ class _Attempt(NamedTuple):
     wide: bool = False
     sums: int = 0
     seed: int = 0
+    product: int = 0
 
 
 _ATTEMPTS: Final = (
     _Attempt(Tactic(300_000, witnesses=False), "order"),
     _Attempt(Tactic(500_000), "order"),
+    _Attempt(Tactic(300_000, witnesses=False), "order", product=32),
     _Attempt(Tactic(500_000), "positions"),
     _Attempt(Tactic(500_000, backward=True), "positions"),
     _Attempt(300_000, "order"),
@@ -139,7 +142,8 @@ class Finder:
             sums = Sums(encoder, encoder.query(obligation, evidence).formulas, attempt.sums)
             evidence, fixed = replace(evidence, laws=tuple(sums.laws)), sums.fixed
         query = encoder.query(obligation, evidence)
-        clauses = Clauses(Ground(signature, query.formulas), Ground(signature, query.laws), fixed)
+        ground, laws = Ground(signature, query.formulas), Ground(signature, query.laws)
+        clauses = Clauses(ground, laws, fixed, attempt.product)
         clauses.keep(attempt.lists)
         if isinstance(attempt.how, Tactic):
             found = matched(signature, clauses, attempt.how, attempt.seed, until)
