@@ -48,7 +48,7 @@ class Evidence(_Part, frozen=True):
 
     Each of `instances` is a list: the name of a quantifier, and a term for each of its variables.
     If they are given, the solver gets them and no quantifiers. `finite` asks cvc5 to try its finite
-    model finder too, which can run on past its limits.
+    model finder too, which seldom helps.
     """
 
     uses: tuple[str, ...] = ()

@@ -27,9 +27,6 @@ OUT_OF_TIME: Final = "the time limit was reached"
 _ALONE: Final = 1.0
 """Seconds of work in this process before others are started."""
 
-_LARGE: Final = 500
-"""More obligations go to a process that can be ended: on large specs cvc5 can ignore its limits."""
-
 _BATCH: Final = 20
 """Obligations that a process gets at a time."""
 
@@ -98,10 +95,11 @@ def check(
     """Return the verdict on every obligation. Raises `Refused` for a wrong corollary."""
     checker, options = _Checker(task), task.options
     names, found = checker.names, dict[int, Verdict]()
-    alone, inside = time.monotonic() + _ALONE, options.jobs == 1 and len(names) <= _LARGE
-    while len(found) < len(names) and (inside or time.monotonic() < alone):
-        found |= checker([len(found)])
-        progress(len(found), len(names))
+    alone = time.monotonic() + _ALONE
+    with closing(checker.solver):
+        while len(found) < len(names) and (options.jobs == 1 or time.monotonic() < alone):
+            found |= checker([len(found)])
+            progress(len(found), len(names))
     rest = range(len(found), len(names))
     if rest:
         pieces = (Piece(rest[start : start + _BATCH]) for start in range(0, len(rest), _BATCH))
@@ -122,7 +120,7 @@ class _Checker:
         self._steps = list(obligations)
         self.names = [*(name for name, _ in self._facts), *(one.name for one in self._steps)]
         self._encoder = Encoder(model)
-        self._solver = Solver(*task.options.solver, task.options.memory)
+        self.solver = Solver(*task.options.solver, task.options.memory)
 
     def __call__(self, numbers: Sequence[int]) -> dict[int, Verdict]:
         return {number: self._verdict(number) for number in numbers}
@@ -173,10 +171,10 @@ class _Checker:
     ) -> Verdict:
         """`wrong` is what a model of the script shows; empty if it shows nothing."""
         until = self._task.options.until
-        answer = self._solver.answer(script, until, decidable=decidable, finite=finite)
+        answer = self.solver.answer(script, until, decidable=decidable, finite=finite)
         if answer == "unsat":
             return Verdict(name, "confirmed", script=script)
         if answer == "sat" and wrong:
             return Verdict(name, "rejected", wrong, script=script)
-        reason = OUT_OF_TIME if time.monotonic() >= until else f"{self._solver.name} found no proof"
+        reason = OUT_OF_TIME if time.monotonic() >= until else f"{self.solver.name} found no proof"
         return Verdict(name, "undecided", reason, script=script)

@@ -14,6 +14,8 @@ from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 from typing import Final, Literal, NamedTuple, TypeAlias
 
+from accordant.proofcheck.cvc5_process import Cvc5
+
 Answer: TypeAlias = Literal["unsat", "sat", "unknown"]
 Options: TypeAlias = Mapping[str, str | int | bool]
 
@@ -53,6 +55,8 @@ class Solver:
 
     def __init__(self, name: str, release: str, memory: Path | None = None) -> None:
         self.name, self._release, self._memory = name, release, memory
+        self._cvc5 = Cvc5()
+        self._run = self._cvc5.run if name == "cvc5" else _z3
         self._known: set[bytes] = set()
         with suppress(OSError):
             self._known = set(memory.read_bytes().split() if memory else ())
@@ -68,14 +72,18 @@ class Solver:
             return "unsat"
         answer: Answer = "unknown"
         for options, seconds in (_DECIDABLE if decidable else _QUANTIFIED)[self.name]:
-            milliseconds = int(1000 * min(deadline - time.monotonic(), seconds, 2**21))
+            left = min(deadline - time.monotonic(), seconds, 2**21)
             wanted = finite or "finite-model-find" not in options
-            if wanted and answer == "unknown" and milliseconds > 0:
-                answer = (_cvc5 if self.name == "cvc5" else _z3)(script, options, milliseconds)
+            if wanted and answer == "unknown" and left >= 0.001:
+                answer = _answer(self._run(script, options, left))
         if answer == "unsat":
             self._known.add(digest.encode())
             self._remember(digest)
         return answer
+
+    def close(self) -> None:
+        """End the solver's process."""
+        self._cvc5.close()
 
     def _remember(self, digest: str) -> None:
         if self._memory is not None:
@@ -85,27 +93,13 @@ class Solver:
                     file.write(f"{digest}\n")
 
 
-def _cvc5(script: str, options: Options, milliseconds: int) -> Answer:
-    import cvc5
-
-    solver = cvc5.Solver(cvc5.TermManager())
-    for option, value in {**options, "tlimit-per": milliseconds, "incremental": "false"}.items():
-        solver.setOption(option, str(value))
-    parser = cvc5.InputParser(solver)
-    parser.setStringInput(cvc5.InputLanguage.SMT_LIB_2_6, script, "obligation")
-    printed = ""
-    while not (command := parser.nextCommand()).isNull():
-        printed += command.invoke(solver, parser.getSymbolManager())
-    return _answer(printed)
-
-
-def _z3(script: str, options: Options, milliseconds: int) -> Answer:
+def _z3(script: str, options: Options, seconds: float) -> str:
     import z3
 
     solver = z3.Solver(ctx=z3.Context())
-    solver.set(timeout=milliseconds, **options)
+    solver.set(timeout=int(1000 * seconds), **options)
     solver.from_string(script)
-    return _answer(str(solver.check()))
+    return str(solver.check())
 
 
 def _answer(printed: str) -> Answer:

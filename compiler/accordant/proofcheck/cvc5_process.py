@@ -1,0 +1,71 @@
+"""cvc5 in a process of its own, because it can run on past its step and time limits."""
+
+from __future__ import annotations
+
+import faulthandler
+import pickle
+import subprocess
+import sys
+from collections.abc import Mapping
+from contextlib import suppress
+
+from accordant_common.processes import interrupts_later, pipe_for_answers, python
+
+
+class Cvc5:
+    """Runs one script after another. The process is started when it is needed."""
+
+    def __init__(self) -> None:
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def run(self, script: str, options: Mapping[str, object], seconds: float) -> str:
+        """Return what cvc5 prints for a script; nothing if it crashes or takes too long."""
+        if self._process is None:
+            with interrupts_later():
+                self._process = subprocess.Popen(
+                    python(__name__),
+                    stdin=subprocess.PIPE,
+                    stdout=subprocess.PIPE,
+                    stderr=subprocess.DEVNULL,
+                )
+        questions, answers = self._process.stdin, self._process.stdout
+        assert questions is not None
+        assert answers is not None
+        try:
+            pickle.dump((script, options, seconds), questions)
+            questions.flush()
+            printed: str = pickle.load(answers)
+        except BaseException as error:
+            self.close()  # a late answer must not be taken for that of the next script
+            if not isinstance(error, EOFError | BrokenPipeError | pickle.UnpicklingError):
+                raise
+            return ""
+        return printed
+
+    def close(self) -> None:
+        """End the process."""
+        process, self._process = self._process, None
+        if process is not None:
+            with suppress(BrokenPipeError), process:
+                process.kill()
+
+
+def main() -> None:
+    """Answer scripts until the input ends. A watchdog ends the process at a script's time limit."""
+    import cvc5
+
+    answers = pipe_for_answers()
+    while True:
+        script, options, seconds = pickle.load(sys.stdin.buffer)
+        faulthandler.dump_traceback_later(seconds, exit=True)
+        solver = cvc5.Solver(cvc5.TermManager())
+        for option, value in {**options, "incremental": "false"}.items():
+            solver.setOption(option, str(value))
+        parser = cvc5.InputParser(solver)
+        parser.setStringInput(cvc5.InputLanguage.SMT_LIB_2_6, script, "obligation")
+        printed = ""
+        while not (command := parser.nextCommand()).isNull():
+            printed += command.invoke(solver, parser.getSymbolManager())
+        faulthandler.cancel_dump_traceback_later()
+        pickle.dump(printed, answers)
+        answers.flush()
