@@ -11,6 +11,7 @@ from random import Random
 
 import pytest
 from accordant.emit import emit
+from accordant.report.text.rechecks import statement_in
 
 from tests.compiling import ROOT
 from tests.emit.building import SPECS, compiled_text, emitted
@@ -112,4 +113,4 @@ def test_the_same_bytes_for_every_hash_seed_and_directory(tmp_path: Path) -> Non
 @pytest.mark.parametrize("name", ["paxos", "two_phase_commit"])
 def test_committed_modules_are_what_the_specs_give(name: str) -> None:
     committed = (ROOT / "generated" / f"{name}.py").read_text(encoding="utf-8")
-    assert committed == emitted(f"specs/{name}.accord")
+    assert committed.replace(statement_in(committed), "") == emitted(f"specs/{name}.accord")
