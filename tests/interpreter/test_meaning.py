@@ -49,6 +49,8 @@ HOLDS = {
     "safety s: forall i: int: N.xs[i] != 0 implies 0 <= i < len(N.xs)",
     "counter": "counter I\n" + ONE + "    i: I\n    on request Go(x): i := i - 1\n"
     "safety s: N.i = zero",
+    "set of zero": "ordered B\n" + ONE + "    u: set set B\n    on request Go(x): u += {zero}\n"
+    "safety s: N.u = {} or N.u = {{zero}}",
     "own request": ONE + "    on request Go(x): assert requested Go(x)\n",
     "down in recover": ONE + "    on recover: assert self is down\n    on request Go(x): pass\n",
     "constant index": "const L = 0 - 1\n" + ONE + "    xs: list int = [1]\n"

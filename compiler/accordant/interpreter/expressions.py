@@ -108,8 +108,10 @@ def _name(node: tree.NameExpression, scope: Scope, expected: Type) -> Code:
     name, spec = node.name.text, scope.spec
     if name in scope.names:
         return Code(scope.names[name], lambda f: local(f, name))
-    if name in ("_", "zero"):
-        return constant(expected, WILDCARD if name == "_" else 0)
+    if name == "_":
+        return constant(expected, WILDCARD)
+    if name == "zero":
+        return constant(expected if expected.kind in NUMBERS else INT, 0)
     if scope.role is not None:
         if name == "self":
             return Code(Type("role", scope.role.name.text), lambda f: f.node)
