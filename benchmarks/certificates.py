@@ -1,44 +1,67 @@
 """The processor time of checking a proof, and of writing its certificate, against that of proving.
 
-python -m benchmarks.certificates [SPEC...]
+    python -m benchmarks.certificates [SPEC...]
+
+The last line has the share of confirmed obligations. Specs that are not proved within `--timeout`
+are left out.
 """
 
 from __future__ import annotations
 
-import sys
+import argparse
+import os
 import tempfile
-import time
+from collections import Counter
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
 import accordant
 
+_T = TypeVar("_T")
 
-def seconds(work: Callable[[], accordant.Result]) -> float:
-    """Return the processor time of a call, which must pass."""
-    start = time.process_time()
-    if not (result := work()).ok:
-        sys.exit(result.text)
-    return time.process_time() - start
+
+def timed(work: Callable[[], _T]) -> tuple[_T, float]:
+    """Return the result of a call and its processor time, with that of the solver's process."""
+    start = sum(os.times()[:4])
+    return work(), max(0.01, sum(os.times()[:4]) - start)
+
+
+def measure(spec: str, timeout: float, folder: str) -> Counter[str]:
+    """Print a line for a spec that is proved, and return its figures."""
+    file = Path(folder, "proof.json")
+    verify = partial(accordant.verify, spec, cache=folder, jobs=1, timeout=timeout)
+    result, proving = timed(verify)
+    if not result.ok:
+        return Counter()
+    result, writing = timed(partial(verify, certificate=file, timeout=10 * timeout))
+    checker = result.data["check"]["checker"]
+    check = partial(accordant.check_proof, file, spec=spec, cache=False, jobs=1, timeout=3600)
+    checking = timed(check)[1] if file.exists() else 0.0
+    print(
+        f"{Path(spec).stem:26} verify {proving:6.1f} s   --certificate {writing / proving:.2f}   "
+        f"check-proof {checking / proving:.2f}   {checker['confirmed']}/{checker['obligations']}",
+        flush=True,
+    )
+    counts = {name: checker[name] for name in ("confirmed", "obligations")}
+    return Counter(counts, specs=1, proving=round(1000 * proving), checking=round(1000 * checking))
 
 
 def main() -> None:
-    """Print a line for each spec."""
-    for spec in sys.argv[1:] or sorted(map(str, Path("specs").glob("*.accord"))):
-        with tempfile.TemporaryDirectory() as folder:
-            file = Path(folder, "proof.json")
-            verify = partial(accordant.verify, spec, cache=folder, jobs=1, timeout=3600)
-            proving = seconds(verify)
-            writing = seconds(partial(verify, certificate=file))
-            checking = seconds(
-                partial(accordant.check_proof, file, spec=spec, cache=False, jobs=1, timeout=3600)
-            )
-        print(
-            f"{Path(spec).stem:26} verify {proving:6.1f} s   "
-            f"--certificate {writing / proving:.2f}   check-proof {checking / proving:.2f}",
-            flush=True,
-        )
+    """Measure each spec."""
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("specs", nargs="*", default=sorted(Path("specs").glob("*.accord")))
+    parser.add_argument("--timeout", type=float, default=3600, help="seconds for each proof")
+    given, total = parser.parse_args(), Counter[str]()
+    for spec in given.specs:
+        with tempfile.TemporaryDirectory() as folder, suppress(accordant.SpecError):
+            total += measure(str(spec), given.timeout, folder)
+    print(
+        f"{total['specs']} specs: check-proof {total['checking'] / max(1, total['proving']):.2f}, "
+        f"{total['confirmed']} of {total['obligations']} obligations confirmed"
+    )
 
 
 if __name__ == "__main__":

@@ -14,6 +14,7 @@ from accordant.proofcheck import laws
 from accordant.proofcheck.terms import closed, substitute
 
 from tests.compiling import model_of
+from tests.fuzz.walks import walks
 from tests.prove.test_collection_laws import (
     CLOCK,
     INTS,
@@ -122,3 +123,28 @@ def test_substitution_captures_nothing():
     other = t.Quantified("exists", (x0,), t.Not(t.Equal(x0, x1)))
     assert evaluate(substitute(other, {x1: x0}), STATE, {x0: "k0"})
     assert evaluate(closed(other), STATE, {})
+
+
+def test_sorts():
+    model = model_of(
+        """
+        protocol P
+        counter Term
+        const voters: set N
+        message Members(all: set N)
+        role N:
+            durable term: Term
+            on start: send Members(voters) to self
+            on Members(all) when self in all: term := term.next
+        """
+    )
+    found = {name.partition(": ")[2]: law for name, law in laws.of_model(model)}
+    successor = found["each has a next"]
+    states = [trace.states[0] for seed in range(10) for trace in walks(model, seed, 2, 0)]
+    assert states
+    for state in states:
+        assert evaluate(found["is a set"], state, {})
+        # A finite instance has a prefix of the counter, so only its last value has no successor.
+        (value,) = successor.variables
+        held = [evaluate(successor.body, state, {value: x}) for x in state.carriers[value.sort]]
+        assert held == [True] * (len(held) - 1) + [False]
