@@ -11,7 +11,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from accordant.api.interpreted import spec_of
+from accordant.api.interpreted import replay_upgrade, spec_of
 from accordant.cache import Cache
 from accordant.certify.drafts import of_induction
 from accordant.certify.evidence import Finder
@@ -21,7 +21,8 @@ from accordant.frontend import Compiled
 from accordant.interpreter import Machine, search
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Undecided
-from accordant.model.system import Requested
+from accordant.model.system import Model, Requested
+from accordant.modelcheck.replay import broken_assertions
 from accordant.proofcheck import certificate
 from accordant.proofcheck.certificate import Evidence
 from accordant.proofcheck.check import Options, Status, Task, Verdict, check
@@ -31,7 +32,7 @@ from accordant.proofcheck.subjects import of_upgrade
 from accordant.prove.solve import solve
 from accordant.upgrade import Composed
 from accordant.upgrade.losses import exact
-from accordant.verdict import Proved
+from accordant.verdict import Proved, Reachable
 
 from tests.fuzz.cases import FAMILY, Crash, case, family
 from tests.fuzz.lockstep import Disagreement, Lockstep
@@ -214,6 +215,16 @@ class Comparison:
             if not isinstance(answer.outcome, Proved):
                 self.find(f"stale cache: only a warm one proves {key_of(answer.obligation)}")
 
+    def replays(self, machine: Upgrade, composed: Composed, model: Model, seen: Evaluated) -> None:
+        """Replay the evaluator's executions and counterexamples of an upgrade."""
+        real = [(key[0], t) for key, t in seen.witnesses.items() if seen.is_real(model, key)]
+        whole = (t for t in seen.traces if not any(map(broken_assertions, t.states, t.steps)))
+        for name, trace in (*real, *(("", trace) for trace in whole)):
+            answer = replay_upgrade(machine, composed, Reachable(name, trace))
+            self.counts[f"replays of upgrades {answer.status}"] += 1
+            if answer.status == "contradicted":
+                self.find(f"disagreement on the upgrade, {name}: {answer.reason}")
+
     def upgrade(self, composed: Composed) -> None:
         with self.timed("upgrades"):
             stops = {
@@ -228,13 +239,15 @@ class Comparison:
                 attempt = QuickUpgrade(composed).decide(0)
         self.counts[f"upgrades {'proved' if attempt.proved else 'not proved'}"] += 1
         self.counts["upgrades violated"] += bool(seen.refuted)
+        old, new = (version.compiled for version in composed.versions)
+        found, mode = attempt.induction, composed.steps[-1].mode
+        with self.timed("interpreter"), suppress(Undecided):
+            self.replays(Upgrade(spec_of(old), spec_of(new), mode), composed, model, seen)
         if not attempt.proved:
             return
         for key in seen.refuted:
             if seen.is_real(model, key):
                 self.find(f"false proof: the evaluator violates {key} in the upgrade")
-        old, new = (version.compiled for version in composed.versions)
-        found, mode = attempt.induction, composed.steps[-1].mode
         with self.timed("interpreter"), suppress(Undecided):
             self._search(Upgrade(spec_of(old), spec_of(new), mode), None, True)
         with self.timed("checker"):

@@ -8,6 +8,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Literal
 
 from accordant.api.interpreted_traces import Reader
+from accordant.api.interpreted_upgrades import UpgradeReader
+from accordant.api.verdicts import MODES
 from accordant.frontend import Compiled
 from accordant.interpreter.machine import Impossible, Machine, Step
 from accordant.interpreter.search import Search, limited, search
@@ -18,6 +20,7 @@ from accordant.interpreter.text import execution_text
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Type, Undecided, Value
 from accordant.model.system import Model
+from accordant.upgrade import Composed
 from accordant.verdict import FactProved, Reachable, Report
 
 if TYPE_CHECKING:
@@ -89,34 +92,42 @@ def interpret(
     scenarios = [r.verdict for r in report.scenarios if isinstance(r.verdict, Reachable)]
     for execution in (*report.executions, *scenarios):
         answer = replay(machine, report.model, execution, execution not in scenarios)
-        if answer.status == "confirmed":
-            result += Interpreted(replayed=1)
-        elif answer.status == "undecided":
-            result += Interpreted(undecided=((f"execution of {execution.name}", answer.reason),))
-        else:
-            text = f"the interpreter cannot replay the execution of {execution.name}: "
-            result += Interpreted(disagreement=text + answer.reason)
+        result += _of_replay(answer, execution.name)
     return result
 
 
 def interpret_upgrade(checked: Checked, *, work: int | None = None, seed: int = 0) -> Interpreted:
-    """Check each proved mode of an upgrade on random executions."""
-    result = Interpreted()
-    for mode, attempt in checked.attempts.items():
-        if attempt.execution is not None:
-            reason = "executions of upgrades are not replayed"
-            result += Interpreted(undecided=((f"execution of {mode}", reason),))
-    for mode in ("stop", "rolling", "rollback"):
-        if checked.proves(mode):
-            try:
-                if len(checked.plan.old) > 1:
-                    raise Undecided("there are more than two versions")
-                machine = Upgrade(spec_of(checked.plan.old[0]), spec_of(checked.plan.new), mode)
-            except (Undecided, RecursionError) as error:
-                result += Interpreted(undecided=((mode, str(error)),))
-            else:
-                result += _of_search(search(machine, work=work, seed=seed), f"{mode}: ")
+    """Check each proved mode of an upgrade on random executions, and replay counterexamples."""
+    result, plan = Interpreted(), checked.plan
+    for mode in MODES:
+        attempt = checked.attempts.get(mode)
+        if not checked.proves(mode) and not (attempt and attempt.execution):
+            continue
+        try:
+            if len(plan.old) > 1:
+                raise Undecided("there are more than two versions")
+            machine = Upgrade(spec_of(plan.old[0]), spec_of(plan.new), mode)
+        except (Undecided, RecursionError) as error:
+            result += Interpreted(undecided=((mode, str(error)),))
+            continue
+        if attempt and attempt.execution:
+            answer = replay_upgrade(machine, attempt.composed, attempt.execution)
+            result += _of_replay(answer, f"{attempt.execution.name} ({mode})")
+        else:
+            result += _of_search(search(machine, work=work, seed=seed), f"{mode}: ")
+    if checked.unsafe is not None:
+        index = checked.unsafe[0]
+        result += interpret(plan.old[index], checked.old[index], work=work, seed=seed)
     return result
+
+
+def _of_replay(answer: Replayed, name: str) -> Interpreted:
+    if answer.status == "confirmed":
+        return Interpreted(replayed=1)
+    if answer.status == "undecided":
+        return Interpreted(undecided=((f"execution of {name}", answer.reason),))
+    text = f"the interpreter cannot replay the execution of {name}: {answer.reason}"
+    return Interpreted(disagreement=text)
 
 
 def _of_search(found: Search, prefix: str) -> Interpreted:
@@ -131,9 +142,18 @@ def _of_search(found: Search, prefix: str) -> Interpreted:
 
 def replay(machine: Machine, model: Model, execution: Reachable, violates: bool = True) -> Replayed:
     """Take the steps of an execution. If it `violates` a safety claim, check that too."""
+    reader = Reader(machine, model, execution.trace)
+    return _replayed(reader, execution.name if violates else None)
+
+
+def replay_upgrade(machine: Upgrade, composed: Composed, execution: Reachable) -> Replayed:
+    """Take the steps of a counterexample to an upgrade, and check that it is one."""
+    return _replayed(UpgradeReader(machine, composed, execution.trace), execution.name)
+
+
+def _replayed(reader: Reader, name: str | None) -> Replayed:
     try:
-        reader = Reader(machine, model, execution.trace)
-        run = partial(_replay, reader, execution.name if violates else None)
+        run = partial(_replay, reader, name)
         answer = run(truncated=False)
         if answer.status == "contradicted" and run(truncated=True).status != answer.status:
             return Replayed("undecided", "it needs an ordered type to have a greatest value")

@@ -12,6 +12,7 @@ from accordant import verdict
 from accordant.finite.integers import OTHER, lookup
 from accordant.interpreter.machine import Machine, Step
 from accordant.interpreter.proposals import constant_type
+from accordant.interpreter.spec import Spec
 from accordant.interpreter.state import SHARED, Instance
 from accordant.interpreter.values import NONE, Map, Type, Value, default
 from accordant.model import layout, sorts, system
@@ -38,14 +39,9 @@ class Reader:
 
     def instance(self, truncated: bool) -> Instance:
         """Return the instance; if `truncated`, ordered types have only the trace's values."""
-        spec, first = self.machine.spec, self.first
-        kinds = ("role", "opaque", *(("ordered", "counter") if truncated else ()))
-        instance = Instance({}, {SHARED: dict(self.trace.parameters)})
-        for name, declared in spec.declared.items():
-            if name in self.numbers and spec.named(name).kind in kinds:
-                instance.elements[name] = tuple(self.numbers[name].values())
-            elif isinstance(declared, tree.OpaqueDeclaration):
-                instance.elements[name] = (0,)
+        first, instance = self.first, Instance({}, {SHARED: dict(self.trace.parameters)})
+        for spec in self.machine.specs:
+            self._configure(spec, instance, truncated)
         for sort, owner in self.model.owners.items():
             owners = (first.functions[owner][value,] for value in first.carriers[sort])
             instance.owners[sort.name] = tuple(self.numbers[owner.result.name][n] for n in owners)
@@ -54,6 +50,16 @@ class Reader:
                 self.numbers[bound.role.name][n] for (n,) in first.relations[bound.faulty]
             }
         instance.clocks = self._clocks(0)
+        return instance
+
+    def _configure(self, spec: Spec, instance: Instance, truncated: bool) -> None:
+        """Add the elements of a spec's types, and its constants."""
+        kinds = ("role", "opaque", *(("ordered", "counter") if truncated else ()))
+        for name, declared in spec.declared.items():
+            if name in self.numbers and spec.named(name).kind in kinds:
+                instance.elements[name] = tuple(self.numbers[name].values())
+            elif isinstance(declared, tree.OpaqueDeclaration):
+                instance.elements[name] = (0,)
         for role in (self.model.ghosts, *self.model.roles):
             nodes = self.numbers[role.name].items() if role.sort else [(None, SHARED)]
             declarations = spec.roles[role.name].variables if role.sort else spec.declared.values()
@@ -65,7 +71,6 @@ class Reader:
                         type_ = constant_type(spec, written[variable.name])
                         row = (element,) if role.sort else ()
                         values[variable.name] = self._stored(variable.stored, row, type_)
-        return instance
 
     def _clocks(self, index: int) -> dict[int, Fraction]:
         if (clocks := self.model.clocks) is None:
@@ -194,17 +199,23 @@ class Reader:
             case _:
                 words = {system.Started: "start", system.Recovered: "recover"}
                 kind, name = words.get(type(trigger), "crash"), ""
-        arguments = []
-        types = self.machine.spec.event(action.role, kind, name).parts
-        for field, type_ in zip(getattr(trigger, "fields", ()), types, strict=True):
-            if field.present is None:
-                arguments.append(self._given(step, field.variables, type_))
-            elif step.arguments[field.present]:
-                arguments.append((1, *self._given(step, field.variables, type_.parts[1])))
-            else:
-                arguments.append(NONE)
-        handlers = self.machine.handlers.get((action.role, kind, name), [])
+        node = self._node(step, action.node)
+        return self._events(index, [Step(kind, node, name, (), peer) for peer in peers])
+
+    def _events(self, index: int, events: list[Step]) -> list[Step]:
+        """Return the events of a step of the model with their arguments and handler."""
+        step, first = self.trace.steps[index], events[0]
+        action = step.action
+        types = self.machine.spec.event(action.role, first.kind, first.name).parts
+        pairs = zip(getattr(action.trigger, "fields", ()), types, strict=True)
+        arguments = tuple(self._field(step, *pair) for pair in pairs)
+        handlers = self.machine.handlers.get((action.role, first.kind, first.name), [])
         line = None if action.skips or action.span is None else action.span.line
         handler = next((one for one in handlers if one.span.line == line), None)
-        node = self._node(step, action.node)
-        return [Step(kind, node, name, tuple(arguments), peer, handler) for peer in peers]
+        return [event._replace(arguments=arguments, handler=handler) for event in events]
+
+    def _field(self, step: verdict.Step, field: system.FieldParameters, type_: Type) -> Value:
+        if field.present is None:
+            return self._given(step, field.variables, type_)
+        present = step.arguments[field.present]
+        return (1, *self._given(step, field.variables, type_.parts[1])) if present else NONE

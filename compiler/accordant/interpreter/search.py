@@ -118,6 +118,8 @@ class _Searcher:
         specs = self.machine.specs
         instance = proposer.sizes(specs, self.meter)
         instance.ordered_loops = True  # a claim has to hold in every order
+        if isinstance(self.machine, Upgrade) and self.machine.mode == "stop":
+            instance.born = frozenset()  # such nodes would idle until the stop
         for _ in range(8):
             self.meter.spend(10)
             instance.constants = {"": {}}

@@ -93,11 +93,10 @@ class Upgrade(Machine):
         return self.old.unmet_assumption(instance) or self.new.unmet_assumption(instance)
 
     def initial(self, instance: Instance) -> State:
-        """Return the initial state. Without a stop, some nodes may start in the new version."""
+        """Return the initial state. Some nodes may start in the new version, after any stop."""
         instance.stored = self._as_stored
         older, state = self.old.initial(instance), self.new.initial(instance)
-        born = frozenset() if self.mode == "stop" else instance.born
-        older.mixed, state.mixed = Mixed(None, born), Mixed(older, born)
+        older.mixed, state.mixed = Mixed(None, instance.born), Mixed(older, instance.born)
         for view, machine in ((older, self.old), (state, self.new)):
             for object_ in machine.spec.all(tree.RoleDeclaration):
                 if object_.sequential and (name := object_.name.text) in view.variables:
@@ -159,8 +158,10 @@ class Upgrade(Machine):
             after.mixed = Mixed(self.old.take(older, step, choose), upgraded, stop)
             return after
         machine, view = self._version(state, step.node)
-        if step.old != (machine is self.old) or (step.old and stop is not None):
+        if step.old != (machine is self.old):
             raise Impossible("the node does not run that version")
+        if self.mode == "stop" and step.old != (stop is None):
+            raise Impossible("the node is stopped")
         if stop is not None and step.kind == "message" and step.name:
             row, sent = (
                 (step.peer, step.node, *step.arguments),
