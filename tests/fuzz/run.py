@@ -17,6 +17,7 @@ import re
 import sys
 from collections import Counter
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -80,8 +81,10 @@ def main(arguments: list[str]) -> int:
         for outcome in (Outcome(**json.loads(line)) for line in results):
             done[outcome.seed] = replace(outcome, counts=Counter(outcome.counts))
         for seed in (seed for seed in seeds if seed not in done):
-            with limited(LONGEST):
-                outcome = done[seed] = examine(seed)
+            outcome = Outcome(seed, counts=Counter({"given up": 1}))
+            with suppress(TimeoutError), limited(LONGEST):  # the limit can strike after the end
+                outcome = examine(seed)
+            done[seed] = outcome
             print(json.dumps(vars(outcome)), file=results, flush=True)
             if outcome.findings:
                 print(outcome.text, *outcome.findings, sep="\n", flush=True)
