@@ -1,6 +1,7 @@
 """The proof checker confirms what is true, and nothing else, whatever a certificate says."""
 
 import time
+from contextlib import closing
 from functools import reduce
 
 import pytest
@@ -14,10 +15,13 @@ from accordant.proofcheck.certificate import (
     Evidence,
     Proof,
     Refused,
+    Upgrade,
     Version,
     parse,
 )
 from accordant.proofcheck.check import Options
+from accordant.proofcheck.cvc5_process import Cvc5
+from accordant.proofcheck.obligations import Obligations
 from accordant.proofcheck.solvers import Solver, installed
 from accordant.proofcheck.whole import check_certificate
 from accordant.prove.facts import prove_facts
@@ -26,6 +30,7 @@ from accordant.verdict import FactProved, FactRefuted
 from msgspec.structs import replace
 
 from tests.compiling import compile_text
+from tests.upgrade.test_claims import MOVED, REGISTER, marked
 
 Z3 = ("Z3", "any")
 DEEP = reduce(lambda term, _: ["not", term], range(400), "true")
@@ -216,12 +221,13 @@ def test_counting_agrees_with_the_prover(threshold):
         for one in prove_facts(model)
     }
     solver, answers = Solver(*installed()), {"unsat": FactProved, "sat": FactRefuted}
-    found = {
-        name: answers[
-            solver.answer(counting.script(model, claim), time.monotonic() + 600, decidable=True)
-        ]
-        for name, claim in counting.claims(model, model.facts)
-    }
+    with closing(solver):
+        found = {
+            name: answers[
+                solver.answer(counting.script(model, claim), time.monotonic() + 600, decidable=True)
+            ]
+            for name, claim in counting.claims(model, model.facts)
+        }
     assert found == expected
 
 
@@ -232,3 +238,28 @@ def test_a_refuted_quorum_is_not_given_to_the_checker():
     spec, certificate, checked = certified(text)
     assert checked.status == "confirmed"
     assert check_certificate(certificate, spec, options()).status == "undecided"
+
+
+@pytest.mark.ci
+def test_an_upgrade_cannot_leave_out_the_linearization_points():
+    old = compile_text(marked(REGISTER, "value"))
+    new, certificate, _ = certified(marked(MOVED, "val2"))  # which loses the register's value
+    upgrade = Upgrade("stop", Proof({}))
+    subject, _ = subjects.of_upgrade([old], subjects.extended(new, certificate.spec), upgrade)
+    proof = Proof({one.name: Evidence(tuple(one.hypotheses)) for one in Obligations(subject)})
+    forged = replace(
+        certificate,
+        previous=(Version("old", subjects.digest(old)),),
+        upgrades=(replace(upgrade, proof=proof),),
+    )
+    checked = check_certificate(forged, new, options(), [old])
+    assert checked.status == "undecided"
+    assert [verdict.name for _, verdict in checked.having("undecided")] == ["atomic"]
+
+
+def test_cvc5_is_ended_at_the_time_limit_and_answers_the_next_script():
+    endless = """(set-logic ALL) (declare-fun f (Int) Int)
+        (assert (forall ((x Int)) (< (f x) (f (+ x 1))))) (check-sat)"""
+    with closing(Cvc5()) as solver:
+        assert solver.run(endless, {"enum-inst": "true"}, 0.3) == ""
+        assert solver.run("(set-logic ALL) (check-sat)", {}, 600).strip() == "sat"
