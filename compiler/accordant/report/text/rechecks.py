@@ -53,7 +53,7 @@ def count(checker: Data) -> str:
     if not checker["obligations"]:
         return "no proof to check"
     total, solver = plural(checker["obligations"], "obligation"), checker["solver"]
-    return f"{checker['confirmed']} of {total} confirmed by {solver} {checker['solver_version']}"
+    return f"{checker['confirmed']:,} of {total} confirmed by {solver} {checker['solver_version']}"
 
 
 def interpreted(run: Data) -> str:
@@ -107,17 +107,15 @@ def statement(checker: Data) -> str:
     """Return the lines of a module's header."""
     total, solver = plural(checker["obligations"], "obligation"), checker["solver"]
     names = [title(entry) for entry in checker["undecided"]]
+    counted = f"The proof checker has confirmed {checker['confirmed']:,} of {total} with {solver}."
     if not checker["obligations"]:
         text = "there is no proof to check."
     elif not names:
-        text = (
-            f"yes. The proof checker has confirmed {checker['confirmed']} of {total} with {solver}."
-        )
+        text = f"yes. {counted}"
     else:
         more = f"; and {len(names) - _SHOWN} more" if names[_SHOWN:] else ""
         text = (
-            f"{'in part' if checker['confirmed'] else 'NO'}. The proof checker has confirmed "
-            f"{checker['confirmed']} of {total} with {solver}. "
+            f"{'in part' if checker['confirmed'] else 'NO'}. {counted} "
             f"Undecided: {'; '.join(names[:_SHOWN])}{more}."
         )
     text = re.sub(r'["\\]', "'", text)  # it goes into a docstring
