@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from accordant.check import checked, clocks, lists, operations
-from accordant.check.counts import SIZE_WORDS
 from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
+from accordant.check.spellings import SIZE_WORDS
 from accordant.check.suggestions import listing, suggest
 from accordant.check.surroundings import Surroundings
 from accordant.check.types import (

@@ -14,11 +14,10 @@ from typing import Final, assert_never
 
 from accordant.check import (
     access,
-    aggregates,
+    builtins,
     calls,
     checked,
     clocks,
-    counts,
     formulas,
     generators,
     links,
@@ -128,7 +127,7 @@ class Expressions(Surroundings):
                     return numerals.literal(self, number, hint, node.span)
                 return checked.IntValue(number, node.span)
             case tree.AggregateExpression():
-                return aggregates.aggregate(self, node, hint)
+                return builtins.aggregate(self, node, hint)
             case tree.SetBuilder(generator=generator):
                 return generators.set_of(self, generator, node.span, hint)
             case tree.ConditionalExpression():
@@ -398,7 +397,8 @@ class Expressions(Surroundings):
         known += [r.name.text for r in self.symbols.declarations.roles() if r.single]
         if self.mode is Mode.FORMULA:
             known += [object_.name.text for object_ in self.symbols.declarations.objects()]
-        self.symbols.declarations.uses.unknown(node.name, [*known, *self._functions()])
+        choices = [*known, *self._functions(), *builtins.NAMES]
+        self.symbols.declarations.uses.unknown(node.name, choices)
         advice = suggest(name, known) or help_ or clocks.advice(self, name) or links.advice(name)
         if advice is None and self.mode is Mode.FORMULA and len(name) == 1:
             advice = f"to quantify over it, write `forall {name}: TYPE: …`"
@@ -517,21 +517,20 @@ class Expressions(Surroundings):
                     (Label(declaration.name.span, "declared here"),),
                 )
             case _:
-                built_in = aggregates.call(self, node, hint)
+                built_in = builtins.call(self, node, hint)
                 if built_in is not None:
                     return built_in
                 if isinstance(hint, UnionType) and name[0].isupper():
                     patterns.unknown(self, node.function, hint)
                     return failure(node.span)
-                known = [*self._functions(), *aggregates.FUNCTIONS]
+                known = [*self._functions(), *builtins.NAMES]
                 self.symbols.declarations.uses.unknown(node.function, known)
                 return self.error(
                     Code.UNKNOWN_NAME,
                     f"there is no function, record or definition `{name}`",
                     node.function.span,
-                    "write `size(s)`"
-                    if name in counts.SIZE_WORDS
-                    else spellings.FUNCTIONS.get(name)
+                    builtins.advice(name)
+                    or spellings.FUNCTIONS.get(name)
                     or suggest(name, known)
                     or clocks.advice(self, name)
                     or links.advice(name),

@@ -124,9 +124,10 @@ def enumerated(place: Surroundings, binder: tree.SetBinder) -> checked.Range | N
     match binder.pattern, binder.domain:
         case (
             tree.TuplePattern(parts=(tree.NamePattern(name=index), pattern)),
-            tree.CallExpression(function=tree.Name(text="enumerate"), arguments=(xs,), node=None),
-        ) if not place.is_declared("enumerate"):
+            tree.CallExpression(function=function, arguments=(xs,), node=None),
+        ) if function.text == "enumerate" and not place.is_declared("enumerate"):
             list_, span = lists.as_list(place, xs, "`enumerate`"), binder.domain.span
+            place.symbols.declarations.uses.word(function, list_.type)
             binding = place.scope.anonymous("index", INT, index.span)
             if index.text != "_":
                 binding = place.scope.bind(index, INT, place.diagnostics)

@@ -15,7 +15,7 @@ from typing import TypeAlias, TypeGuard
 
 from msgspec.structs import replace
 
-from accordant.check.aggregates import AGGREGATES, FUNCTIONS
+from accordant.check import builtins
 from accordant.check.mentions import mentions
 from accordant.check.suggestions import suggest
 from accordant.diagnostics import Code, Diagnostics, Source, Span, SpecError
@@ -32,7 +32,7 @@ _Importable: TypeAlias = (
     | tree.DefinitionDeclaration
     | tree.VariableDeclaration  # a shared constant
 )
-_BUILT_IN = frozenset((*FUNCTIONS, *AGGREGATES, "int"))
+_BUILT_IN = frozenset((*builtins.NAMES, "int"))
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,9 @@ from accordant.check.keywords import as_keyword
 from accordant.check.types import ListType, MapType, RecordType, SetType, Type
 from accordant.syntax import tree
 
+SIZE_WORDS: Final = ("size", "len", "length", "count", "cardinality", "card")
+"""What the number of elements is called in other languages."""
+
 FUNCTIONS: Final = {
     "sorted": "there is no sorting: take `min(s)` or `max(s, key=lambda x: …)`, or keep the list "
     "in order with `[e for e in xs where e <= x] + [x] + [e for e in xs where e > x]`",
@@ -24,7 +27,6 @@ FUNCTIONS: Final = {
     "tail": "write `xs[1:]`",
     "append": "write `xs + [x]`",
     "isinstance": "test the case of a union with `e is Case`",
-    "prefix": "write `is_prefix(xs, ys)`",
 }
 
 _COPY: Final = "write `{s}`: values are immutable, so they need no copy"

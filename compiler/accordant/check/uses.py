@@ -40,8 +40,8 @@ class Uses:
     """The names of a spec by their places.
 
     `bindings` are the local names, by where they are bound. `words` are the names that the
-    language gives a meaning, such as `self` and `zero`, with the types they have there. `choices`
-    could stand in the place of a name that nothing has, where a value of type `wanted` would fit.
+    language gives a meaning, such as `self`, `zero` and `max`, with the types they have there.
+    `choices` could stand in the place of an unknown name, where a value of type `wanted` would fit.
     """
 
     names: dict[Place, Use] = field(default_factory=dict)

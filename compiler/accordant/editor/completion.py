@@ -12,6 +12,7 @@ from typing import Final
 
 from lsprotocol import types
 
+from accordant.check.builtins import BUILTINS
 from accordant.check.protocol import uses_in
 from accordant.check.types import Type
 from accordant.check.uses import Place
@@ -132,6 +133,14 @@ def _saved(text: Text, source: Source, place: Place) -> int:
 
 def _item(name: str, named: list[Entity], wanted: Type | None) -> types.CompletionItem:
     """Return the offer of a name, which is that of some things; what fits comes first."""
+    if not named and name in BUILTINS:
+        return types.CompletionItem(
+            name,
+            kind=types.CompletionItemKind.Function,
+            detail=BUILTINS[name].signatures[0],
+            documentation=BUILTINS[name].description,
+            sort_text=f"}}{name}",  # after the spec's own names, before keywords
+        )
     if not named:
         return types.CompletionItem(name, kind=types.CompletionItemKind.Variable)
     found = next((entity for entity in named if _fits(entity, wanted)), named[0])

@@ -8,6 +8,7 @@ from typing import Final
 
 from lsprotocol import types
 
+from accordant.check.builtins import BUILTINS
 from accordant.editor.analysis import Analysis
 from accordant.editor.entities import Kind
 from accordant.editor.offer import TOKENS
@@ -75,6 +76,7 @@ def _tokens(analysis: Analysis) -> Iterator[tuple[int, int, int, _Type, int]]:
     """Yield line, column, length, type and modifiers of each token."""
     text = analysis.text
     names = {} if analysis.declarations is None else analysis.declarations.uses.names
+    built_in = {} if analysis.declarations is None else analysis.declarations.uses.words
     phrases = {found.start(found.lastgroup or 0) for found in _PHRASE.finditer(text.source.text)}
     for part in _PART.finditer(text.source.text):
         line, column = text.place_at(part.start())
@@ -95,3 +97,5 @@ def _tokens(analysis: Analysis) -> Iterator[tuple[int, int, int, _Type, int]]:
                 yield line, column, len(part[0]), _Type.Number, 0
             elif part[0].upper() in WORD_TYPES or part.start() in phrases:
                 yield line, column, len(part[0]), _Type.Keyword, 0
+            elif part[0] in BUILTINS and (line, column) in built_in:
+                yield line, column, len(part[0]), _Type.Function, 0

@@ -10,6 +10,7 @@ from typing import Final
 from lsprotocol import types
 
 from accordant.check import declarations
+from accordant.check.builtins import BUILTINS
 from accordant.check.mentions import mentions as words_in
 from accordant.check.uses import Place
 from accordant.diagnostics import Span
@@ -167,13 +168,19 @@ def _told(entity: Entity) -> Iterator[str]:
 
 
 def _hover_word(view: View, place: Place) -> types.Hover | None:
-    """Return the type of a name that the language itself has."""
+    """Return the type and description of a built-in name."""
     analysis = view.analysis
     line = analysis.text.lines[place[0] - 1]
     for word in re.finditer(r"\w+", line):
         if word.start() < place[1] <= word.end() + 1 and analysis.declarations is not None:
             type_ = analysis.declarations.uses.words.get((place[0], word.start() + 1))
             if type_ is not None and word[0] in _WORDS:
-                told = f"```accord\n{word[0]}: {type_}\n```\n\n{_WORDS[word[0]]}"
-                return types.Hover(types.MarkupContent(types.MarkupKind.Markdown, told))
+                text = f"```accord\n{word[0]}: {type_}\n```\n\n{_WORDS[word[0]]}"
+            elif type_ is not None and (builtin := BUILTINS.get(word[0])):
+                signatures = "\n".join(builtin.signatures)
+                text = f"```accord\n{signatures}\n```\n\n{builtin.description}"
+                text += f"\n\nExample: `{builtin.example}`"
+            else:
+                continue
+            return types.Hover(types.MarkupContent(types.MarkupKind.Markdown, text))
     return None
