@@ -17,24 +17,31 @@
     (modify-syntax-entry ?_ "_" table)
     table))
 
+;; These three lists are written by editors/generate.py.
+(defconst accord--declarations '(
+  "ask" "assume" "const" "counter" "definition" "enum" "eventually" "fact" "function" "ghost"
+  "history" "import" "invariant" "linearizable" "message" "object" "opaque" "ordered" "output"
+  "parameter" "possible" "procedure" "protocol" "quorum" "record" "request" "role" "safety"
+  "scenario" "state" "timer" "union"))
+(defconst accord--keywords '(
+  "after" "and" "arm" "ask" "assert" "assume" "at" "become" "before" "broadcast" "by" "byzantine"
+  "case" "clear" "const" "crash" "crashes" "disarm" "durable" "elif" "else" "exists" "expect" "for"
+  "forall" "forge" "from" "ghost" "idle" "if" "iff" "implies" "in" "includes" "initial" "is" "leads"
+  "let" "linearize" "match" "most" "never" "not" "of" "on" "or" "output" "owned" "pass" "pick"
+  "recover" "reply" "request" "requested" "require" "send" "sent" "single" "some" "start" "stops"
+  "survives" "timeout" "to" "unreachable" "violation" "volatile" "when" "where" "with" "without"))
+(defconst accord--functions '(
+  "abs" "all" "any" "deadline" "enumerate" "is_prefix" "len" "max" "min" "old" "range" "repeated"
+  "size" "sum"))
+
 (defvar accord-mode-font-lock
   `((,(concat "^\\s-*"
-              (regexp-opt '("protocol" "opaque" "ordered" "counter" "enum" "record" "message" "request"
-                            "output" "ask" "parameter" "quorum" "fact" "definition" "ghost" "safety"
-                            "invariant" "possible" "eventually" "role" "scenario" "state" "timer"
-                            "assume" "function" "procedure" "import" "union" "object" "linearizable"
-                            "history")
-                          'symbols)
+              (regexp-opt accord--declarations 'symbols)
               "\\s-+\\(\\sw\\(?:\\sw\\|\\s_\\)*\\)")
      (1 font-lock-keyword-face) (2 font-lock-function-name-face))
-    (,(regexp-opt '("on" "when" "where" "from" "to" "if" "elif" "else" "for" "let" "clear" "send" "reply"
-                    "broadcast" "become" "output" "pick" "arm" "disarm" "require" "assert" "assume" "ask" "unreachable"
-                    "durable" "const" "ghost" "forall" "exists" "and" "or" "not" "implies" "iff" "in" "is"
-                    "includes" "sent" "requested" "some" "with" "expect" "request" "timeout" "leads" "idle" "volatile"
-                    "match" "case" "pass" "linearize" "fifo" "reliable" "unreliable")
-                  'symbols)
-     . font-lock-keyword-face)
-    ("^\\(?:network\\|clocks +drift\\|upgrade +invariant\\|upgrades +from\\)\\_>\\|\\_<at most once\\_>" . font-lock-keyword-face)
+    ("^\\(?:network\\|clocks +drift\\|upgrade +invariant\\|upgrades +from\\)\\_>\\|\\_<\\(?:fifo\\|at most once\\|reliable\\|unreliable\\)\\_>" . font-lock-keyword-face)
+    (,(regexp-opt accord--keywords 'symbols) . font-lock-keyword-face)
+    (,(concat (regexp-opt accord--functions 'symbols) "(") 1 font-lock-builtin-face)
     ("\\_<\\(pending\\|invoked\\|linearized\\) +[A-Z]" 1 font-lock-keyword-face)
     (,(regexp-opt '("true" "false" "none" "zero" "self" "now") 'symbols) . font-lock-constant-face)
     ("\\_<[A-Z]\\(?:\\sw\\|\\s_\\)*" . font-lock-type-face)))

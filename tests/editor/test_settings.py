@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import runpy
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,12 @@ def test_the_extension_names_files_that_are_there() -> None:
     named = [package["main"], *(language["configuration"] for language in parts["languages"])]
     named += [part["path"] for kind in ("grammars", "snippets") for part in parts[kind]]
     assert [name for name in named if not (VSCODE / name).is_file()] == []
+
+
+def test_the_generated_lists_are_current() -> None:
+    generated = runpy.run_path(str(EDITORS / "generate.py"))["generated"]()
+    stale = [path.name for path, text in generated.items() if path.read_text("utf-8") != text]
+    assert stale == [], "run `python editors/generate.py`"
 
 
 def test_every_keyword_has_a_colour() -> None:

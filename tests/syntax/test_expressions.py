@@ -3,13 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from accordant.syntax.words import (
-    DECLARATION_WORDS,
-    OTHER_WORDS,
-    RESERVED,
-    ROLE_WORDS,
-    STATEMENT_WORDS,
-)
+from accordant.syntax.words import KEYWORDS, RESERVED
 
 from tests.syntax.sketch import expression, parsed, sketch
 
@@ -63,10 +57,7 @@ def test_reading(text: str, tree: str) -> None:
 
 @pytest.mark.parametrize(
     "word",
-    sorted(
-        {*DECLARATION_WORDS, *ROLE_WORDS, *STATEMENT_WORDS, *OTHER_WORDS, "size", "zero", "self"}
-        - set(RESERVED)
-    ),
+    sorted({*KEYWORDS, "size", "zero", "self"} - set(RESERVED)),
 )
 def test_words_that_are_not_reserved_are_names(word: str) -> None:
     text = f"""\

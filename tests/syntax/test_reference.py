@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from accordant.syntax.words import (
     DECLARATION_WORDS,
-    OTHER_WORDS,
+    KEYWORDS,
     RESERVED,
     ROLE_WORDS,
     STATEMENT_WORDS,
@@ -48,7 +48,8 @@ def test_every_word_is_in_the_grammar() -> None:
     grammar = TEXT[TEXT.index("    spec         =") :].partition("\n#")[0]
     quoted = set(re.findall(r'"([a-z]+)"', grammar))
     quoted -= {"default", "history", "upgrade", "upgrades", "rollback"}  # only in a phrase
-    assert quoted == {*DECLARATION_WORDS, *ROLE_WORDS, *STATEMENT_WORDS, *OTHER_WORDS, *RESERVED}
+    assert quoted == KEYWORDS
+    assert {*DECLARATION_WORDS, *ROLE_WORDS, *STATEMENT_WORDS, *RESERVED} <= KEYWORDS
 
 
 def test_the_reserved_words_are_listed() -> None:

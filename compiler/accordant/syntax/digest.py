@@ -15,18 +15,22 @@ from lark import Token
 
 from accordant.diagnostics import Source
 from accordant.syntax.parser import tokens_of
+from accordant.syntax.words import WORD_TYPES, words
 
 _CLAIMS: Final = frozenset(
     {"SAFETY", "INVARIANT", "FACT", "POSSIBLE", "EVENTUALLY", "SCENARIO", "ASSUME"}
 )
-_NAMES: Final = frozenset(
-    {"EVENTUALLY", "LEADS", "IDLE", "VOLATILE", "UNREACHABLE", "FUNCTION", "PROCEDURE", "IMPORT"}
-    | {"LIST", "UNION", "MATCH", "CASE", "PASS", "BEFORE"}
-    | {"NETWORK", "FIFO", "ONCE", "RELIABLE", "UNRELIABLE", "PENDING"}
-    | {"CLOCKS", "DRIFT", "PERCENT", "PPM"}
-    | {"OBJECT", "LINEARIZABLE", "LINEARIZE", "INVOKED", "LINEARIZED"}
+_KEYWORDS: Final = words(
+    "after and arm ask assert assume at become broadcast by byzantine clear const counter crash "
+    "crashes definition disarm durable elif else enum exists expect fact false for forall forge "
+    "from ghost if iff implies in includes initial invariant is let map message most never none "
+    "not of on opaque option or ordered output owned parameter pick possible protocol quorum "
+    "record recover reply request requested require role safety scenario send sent set single "
+    "some start state stops survives timeout timer to total true violation when where with "
+    "without"
 )
-"""Words that became keywords after nodes had stored digests of specs that use them as names."""
+"""The keywords of the legacy hash. Add none: a later keyword counts as the name that it was."""
+_NAMES: Final = WORD_TYPES - {word.upper() for word in _KEYWORDS}
 
 _LAYOUT: Final = frozenset({"_NEWLINE", "_INDENT", "_DEDENT"})
 
@@ -39,8 +43,8 @@ def digest(source: Source) -> str:
     Nor do the delays of timers, on which no proof relies. So nodes go on with their data when a
     proof or a delay changes.
     """
-    words = (f"{_type(token)} {'' if token.type in _LAYOUT else token}" for token in _code(source))
-    return sha256("\n".join(words).encode("utf-8", "surrogatepass")).hexdigest()
+    lines = (f"{_type(token)} {'' if token.type in _LAYOUT else token}" for token in _code(source))
+    return sha256("\n".join(lines).encode("utf-8", "surrogatepass")).hexdigest()
 
 
 def _type(token: Token) -> str:

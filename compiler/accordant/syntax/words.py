@@ -13,7 +13,9 @@ before the sender's role in `on M from n: Role:`.
 from __future__ import annotations
 
 import difflib
+import re
 from collections.abc import Iterable, Sequence
+from importlib.resources import files
 from itertools import islice, pairwise, takewhile
 
 from lark import Token
@@ -39,12 +41,10 @@ STATEMENT_WORDS = words(
     "if elif else for let clear send reply broadcast become output pick arm disarm require assert "
     "assume unreachable match case pass linearize"
 )
-OTHER_WORDS = words(
-    "protocol owned by of single never crashes stops without after to initial from when where "
-    "timeout start recover requested sent at total survives option set list map "
-    "with expect violation crash forge most leads idle volatile before "
-    "fifo once reliable unreliable pending drift percent ppm invoked linearized"
+KEYWORDS = frozenset(
+    re.findall(r'"([a-z]+)"', files(__package__).joinpath("grammar.lark").read_text("utf-8"))
 )
+"""All words that the grammar quotes. `editors/generate.py` writes them into the highlighters."""
 
 FUNCTIONS = (
     "write `function NAME(x: T): U = …` for a value, or `procedure NAME(x: T):` in a role for "
@@ -109,10 +109,7 @@ FOREIGN_DECLARATIONS = {
 }
 """What other languages begin a declaration with, and what to write instead."""
 
-WORD_TYPES = frozenset(
-    word.upper()
-    for word in (*DECLARATION_WORDS, *ROLE_WORDS, *STATEMENT_WORDS, *RESERVED, *OTHER_WORDS)
-)
+WORD_TYPES = frozenset(word.upper() for word in KEYWORDS)
 """The token types of all keywords; Lark calls a keyword's token by the word in capitals."""
 
 CONDITION_TYPES = frozenset(

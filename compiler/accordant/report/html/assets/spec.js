@@ -2,14 +2,15 @@
 
 const CHUNK = 200;
 
-const WORDS = new Set(
-  `protocol role on when if elif else for in let pick ask send reply broadcast become output require assert
-   unreachable assume arm disarm timeout request start recover from to safety invariant fact quorum forall exists and or
-   not implies message opaque ordered counter record enum durable ghost const definition scenario expect
-   possible without network parameter owned by of includes single never crashes stops clear byzantine at most
-   eventually leads idle volatile
-   state initial option set map log some none true false where is violation`.split(/\s+/),
-);
+// The keywords, written by editors/generate.py.
+const WORDS = new Set(`
+  after and arm ask assert assume at become before broadcast by byzantine clear const counter crash
+  crashes definition disarm durable elif else enum eventually exists expect fact false for forall
+  forge from function ghost idle if iff implies import in includes initial invariant is leads let
+  linearizable list map message most network never none not object of on opaque option or ordered
+  output owned parameter pick possible procedure protocol quorum record recover reply request
+  requested require role safety scenario send sent set single some start state stops survives
+  timeout timer to total true union unreachable violation volatile when where with without`.trim().split(/\s+/));
 
 /** How the names of what leans on a region begin. */
 const LEANING = {
