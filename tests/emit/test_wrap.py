@@ -162,3 +162,9 @@ def test_a_long_signature() -> None:
         "                    self, message: Message, sender: NodeId, answers: Answers = NONE",
         "                ) -> None:",
     ]
+
+
+def test_a_union_of_a_thousand_members_is_wrapped() -> None:
+    members = [f"Request{number}" for number in range(1000)]
+    lines = wrap(f"Request: TypeAlias = {' | '.join(members)}", 0)
+    assert [line.strip(" |") for line in lines[1:-1]] == members

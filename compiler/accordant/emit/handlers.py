@@ -38,6 +38,7 @@ class HandlerWriter:
         self.role = role
         self.names = names
         self.place = place
+        self._initial = {(role.type.name, v.name): v.initial for v in role.variables}
 
     def asks(self, handler: checked.Handler) -> bool:
         """Whether a handler asks the application."""
@@ -53,7 +54,7 @@ class HandlerWriter:
             self.names,
             self.role.type,
             {quorum.type.name: quorum for quorum in self.protocol.quorums},
-            {(self.role.type.name, v.name): v.initial for v in self.role.variables},
+            self._initial,
         )
 
     def write(self, handler: checked.Handler) -> list[str]:

@@ -62,13 +62,14 @@ class Scope:
     """The names taken in one Python scope."""
 
     def __init__(self, *taken: Iterable[str]) -> None:
-        self._taken: set[str] = {name for names in taken for name in names}
+        self._outer = tuple(map(frozenset, taken))  # frozen sets are shared, not copied
+        self._taken: set[str] = set()
         self._given: dict[Hashable, str] = {}
 
     @property
     def taken(self) -> frozenset[str]:
         """Everything that a new name must differ from."""
-        return frozenset(self._taken)
+        return frozenset(self._taken).union(*self._outer)
 
     @property
     def given(self) -> dict[Hashable, str]:
@@ -88,7 +89,8 @@ class Scope:
         return name
 
     def _free(self, name: str) -> bool:
-        return name not in self._taken and not keyword.iskeyword(name)
+        taken = any(name in names for names in (self._taken, *self._outer))
+        return not taken and not keyword.iskeyword(name)
 
     def __getitem__(self, key: Hashable) -> str:
         return self._given[key]

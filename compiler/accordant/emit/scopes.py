@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import keyword
 from dataclasses import dataclass
+from functools import cached_property
 
 from accordant.check import checked
 from accordant.check.suggestions import snake_case
@@ -31,7 +32,7 @@ class Buffer:
     whole: str
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Names:
     """The scopes of a module. Keys are the spec's names, with their kind.
 
@@ -55,7 +56,7 @@ class Names:
         """Return the attributes of a list variable that code appends to; None for any other."""
         return self.buffers.get((str(variable.role), variable.name))
 
-    @property
+    @cached_property
     def globals(self) -> frozenset[str]:
         """The names that a function of the module may need, and so must not hide."""
         return _globals(self.module)
@@ -187,35 +188,37 @@ def build_names(protocol: checked.Protocol) -> Names:
     for parameter in protocol.parameters:
         cluster.give(("parameter", parameter.name), parameter.name)
     _name_shared(protocol, module, cluster)
+    types = frozenset(name for key, name in module.given.items() if _is_type(key))
+    globals_ = _globals(module)
     fields = {
-        module["type", record.name]: _fields(module, tuple(name for name, _ in record.fields))
+        module["type", record.name]: _fields(types, tuple(name for name, _ in record.fields))
         for record in protocol.records
     }
     for case, class_ in cases.items():
-        fields[class_] = _fields(module, tuple(name for name, _ in case.fields))
+        fields[class_] = _fields(types, tuple(name for name, _ in case.fields))
     for name, declared_fields in (
         *((signature.name, signature.fields) for signature in signatures),
         *((question.name, question.fields) for question in protocol.questions),
     ):
         fields[module["signature", name]] = _fields(
-            module, tuple(field.name for field in declared_fields)
+            types, tuple(field.name for field in declared_fields)
         )
     for role in protocol.roles:
         for timer in role.timers:
             fields[module["timer", role.type.name, timer.name]] = _fields(
-                module, tuple(field.name for field in timer.fields)
+                types, tuple(field.name for field in timer.fields)
             )
     nodes = {role.type.name: _name_node(role, module) for role in protocol.roles}
     for owner, (functions, procedures) in routines.items():
         for name in (*(f.name for f in functions if f.role), *(p.name for p in procedures)):
-            hides = names.identifier(name) in _globals(module)  # in the class's annotations
+            hides = names.identifier(name) in globals_  # in the class's annotations
             nodes[owner].give(("routine", name), f"{name}_" if hides else name)
     buffers = {
         (role.type.name, variable): Buffer(f"_{name}_items", f"_{name}_whole")
         for role in protocol.roles
         for variable in _appended(role)
         # It becomes a property, which would hide a global name in the class's body.
-        if (name := nodes[role.type.name]["variable", variable]) not in _globals(module)
+        if (name := nodes[role.type.name]["variable", variable]) not in globals_
     }
     return Names(module, identities, cluster, members, fields, nodes, cases, buffers)
 
@@ -340,9 +343,8 @@ def _name_parts(role: checked.Role, module: Scope, members: dict[str, Scope]) ->
         module.give(("timer", name, timer.name), plain, f"{name}{plain}")
 
 
-def _fields(module: Scope, spec_names: tuple[str, ...]) -> Scope:
+def _fields(types: frozenset[str], spec_names: tuple[str, ...]) -> Scope:
     """Name fields so that the annotations beside them keep their meaning."""
-    types = {name for key, name in module.given.items() if _is_type(key)}
     scope = Scope(names.FIELD, types)
     for name in spec_names:
         scope.give(name, name)

@@ -73,10 +73,11 @@ class _Statement:
     def __init__(self, text: str, indent: int) -> None:
         self.text = text
         self.indent = indent
-        self.source = text.replace("elif ", "if ", 1) if text.startswith("elif ") else text
+        source = text.replace("elif ", "if ", 1) if text.startswith("elif ") else text
         if text.endswith(":"):
-            self.source += " pass"
-        (self.node,) = ast.parse(self.source).body
+            source += " pass"
+        self.source = source.encode()  # the columns of `ast` count bytes
+        (self.node,) = ast.parse(source).body
 
     def document(self) -> Doc:
         """Return the document of the statement."""
@@ -111,9 +112,9 @@ class _Statement:
             case _:
                 return self.text
 
-    def flat(self, node: ast.expr) -> str:
+    def flat(self, node: ast.expr | ast.arg) -> str:
         """Return the text of `node` as it was written."""
-        return ast.get_source_segment(self.source, node) or ""
+        return self.source[node.col_offset : node.end_col_offset].decode()
 
     def signature(self, node: ast.FunctionDef) -> Doc:
         """Return the first line of a function."""
@@ -133,7 +134,7 @@ class _Statement:
 
     def parameter(self, argument: ast.arg, default: ast.expr | None) -> Doc:
         """Return a parameter with its annotation and default."""
-        text = ast.get_source_segment(self.source, argument) or ""
+        text = self.flat(argument)
         return text if default is None else concat(f"{text} = ", self.expression(default, _INSIDE))
 
     # --- expressions where parentheses may be added ---
@@ -232,12 +233,11 @@ class _Statement:
     def parenthesized(self, node: ast.expr) -> bool:
         """Whether an operand stands in parentheses: only those weaker than their place do."""
         start = node.col_offset
-        source = self.source.encode()
-        before = source[:start].rstrip()
+        before = self.source[:start].rstrip()
         return (
             strength(node) < Strength.ATOM
             and before.endswith(b"(")
-            and source[node.end_col_offset :].lstrip().startswith(b")")
+            and self.source[node.end_col_offset :].lstrip().startswith(b")")
             and not (before[:-1].endswith((b"_", b"]")) or before[-2:-1].isalnum())
         )
 
@@ -337,10 +337,14 @@ class _Statement:
                 self.flattened_operand(left, chain)
                 chain.append((COMPARISONS[type(comparison)], Strength.COMPARE))
                 self.flattened_operand(right, chain)
-            case ast.BinOp(left=left, op=operator, right=right):
-                self.flattened_operand(left, chain)
-                chain.append(OPERATORS[type(operator)])
-                self.flattened_operand(right, chain)
+            case ast.BinOp():
+                nested = [node]  # no recursion to the left: a union can have a thousand members
+                while isinstance(one := nested[-1].left, ast.BinOp) and not self.parenthesized(one):
+                    nested.append(one)
+                self.flattened_operand(one, chain)
+                for operation in reversed(nested):
+                    chain.append(OPERATORS[type(operation.op)])
+                    self.flattened_operand(operation.right, chain)
             case _:
                 chain.append(node)
         return chain
