@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count
 
@@ -18,11 +18,11 @@ from accordant.syntax import tree
 class Scope:
     """The local names known at a place, innermost frame last.
 
-    `outer` holds the names that a local must not hide, with the place of each and what it is.
+    `outer` looks up a name that a local must not hide, and returns its location and what it is.
     """
 
     def __init__(
-        self, numbers: count[int], outer: Mapping[str, tuple[Span, str]], uses: Uses
+        self, numbers: count[int], outer: Callable[[str], tuple[Span, str] | None], uses: Uses
     ) -> None:
         self._numbers = numbers
         self._uses = uses
@@ -58,7 +58,7 @@ class Scope:
     def hidden_by(self, name: str) -> tuple[Span, str] | None:
         """Return the place of what a local called `name` would hide, and what it is."""
         first = self.find(name)
-        return (first.span, "bound here") if first is not None else self._outer.get(name)
+        return (first.span, "bound here") if first is not None else self._outer(name)
 
     def bind(self, name: tree.Name, type_: Type, diagnostics: Diagnostics) -> checked.Binding:
         """Bind a name, and report it if it hides one that the same file declares."""

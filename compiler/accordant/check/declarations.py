@@ -64,6 +64,8 @@ class Declarations:
     files: dict[Source, Span] = field(default_factory=dict)  # imported, and by which `import`
     # The declarations that have a field with a default, named as in `checked.Default`.
     with_defaults: list[tuple[str, tuple[tree.Parameter, ...]]] = field(default_factory=list)
+    _parts: dict[tuple[str, str], dict[str, Span]] = field(default_factory=dict)
+    _routines: dict[str, dict[str, Routine]] = field(default_factory=dict)
 
     def defaulted(self, name: str, fields: Sequence[str]) -> dict[str, tree.Parameter]:
         """Return the fields with a default of what has this name and these fields."""
@@ -104,6 +106,13 @@ class Declarations:
         kind: Literal["variable", "timer", "state"] = "variable",
     ) -> None:
         """Note a use of a part of `whole`: of a role, what `kind` says; a record's field."""
+        if (whole, kind) not in self._parts:
+            parts = reversed(self._parts_of(whole, kind))
+            self._parts[whole, kind] = {part.text: part.span for part in parts}
+        if (span := self._parts[whole, kind].get(name.text)) is not None:
+            self.uses.note(name, span)
+
+    def _parts_of(self, whole: str, kind: str) -> list[tree.Name]:
         parts: list[tree.Name] = []
         match self.names.get(whole):
             case tree.RoleDeclaration() as role:
@@ -119,15 +128,14 @@ class Declarations:
                 parts += members
             case _:
                 pass
-        found = next((part for part in parts if part.text == name.text), None)
-        if found is not None:
-            self.uses.note(name, found.span)
+        return parts
 
     def routine(self, role: str, name: str) -> Routine | None:
         """Return a function or procedure of a role."""
         declaration = self.names.get(role)
-        own = routines_of(declaration) if isinstance(declaration, tree.RoleDeclaration) else []
-        return next((routine for routine in own if routine.name.text == name), None)
+        if role not in self._routines and isinstance(declaration, tree.RoleDeclaration):
+            self._routines[role] = {r.name.text: r for r in reversed(routines_of(declaration))}
+        return self._routines.get(role, {}).get(name)
 
     def role_variable(
         self, name: str

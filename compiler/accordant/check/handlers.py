@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
@@ -60,17 +61,17 @@ def handler_names(
 ) -> list[str]:
     """Return a name for each handler of a role, distinct and a Python identifier."""
     bases = [_base_name(event) for event, _ in events]
+    counts, numbers = Counter(bases), dict[str, int]()
     taken: set[str] = set()
     names = []
     for base, (_, state) in zip(bases, events, strict=True):
         name = base
-        if bases.count(base) > 1 and state is not None:
+        if counts[base] > 1 and state is not None:
             name = f"{base}_{snake_case(state.name.text)}"
-        number = 2
         stem = name
         while name in taken:
-            name = f"{stem}_{number}"
-            number += 1
+            numbers[stem] = numbers.get(stem, 1) + 1
+            name = f"{stem}_{numbers[stem]}"
         taken.add(name)
         names.append(name)
     return names
@@ -316,22 +317,23 @@ def _report_unreachable(
 ) -> None:
     """Report handlers that no step can run."""
     initial = next((state.name.text for state in role.states if state.initial), None)
-    certain: list[tuple[object, checked.Handler]] = []
-    for handler in found:
+    certain: dict[tuple[object, str | None], int] = {}  # the first, by event and state
+    for number, handler in enumerate(found):
         key = _event_key(handler.event)
-        for other_key, other in certain:
-            if other_key == key and other.state in (None, handler.state):
-                symbols.diagnostics.error(
-                    Code.UNREACHABLE_HANDLER,
-                    "an earlier handler accepts everything that this one does",
-                    handler.span,
-                    "the first handler that accepts an event takes it: "
-                    "put this one first, or give the other a `when`",
-                    (Label(other.span, "this one comes first"),),
-                )
-                break
+        earlier = [
+            certain[key, state] for state in (None, handler.state) if (key, state) in certain
+        ]
+        if earlier:
+            symbols.diagnostics.error(
+                Code.UNREACHABLE_HANDLER,
+                "an earlier handler accepts everything that this one does",
+                handler.span,
+                "the first handler that accepts an event takes it: "
+                "put this one first, or give the other a `when`",
+                (Label(found[min(earlier)].span, "this one comes first"),),
+            )
         if _accepts_all(handler):
-            certain.append((key, handler))
+            certain.setdefault((key, handler.state), number)
         first_only = isinstance(handler.event, checked.StartEvent) or (
             isinstance(handler.event, checked.RecoverEvent) and role.durable_state is None
         )

@@ -8,6 +8,7 @@ speaks of what does.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
 from typing import assert_never
 
@@ -21,9 +22,14 @@ def report_silent(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
     """Warn of timers that nothing can start, and of those that a crash ends for good."""
     possible = _possible(protocol)
     for role in protocol.roles:
+        armers: defaultdict[str, list[checked.Handler]] = defaultdict(list)
+        for handler in role.handlers:
+            for name in _armed(handler):
+                armers[name].append(handler)
+        timeouts = timeout_handlers(role)
+        recovering = any(isinstance(h.event, checked.RecoverEvent) for h in role.handlers)
         for timer in role.timers:
-            arming = [handler for handler in role.handlers if timer.name in _armed(handler)]
-            expiring = [handler for handler in role.handlers if _expires(handler, timer)]
+            arming, expiring = armers[timer.name], timeouts[timer.name]
             if not arming or not expiring:
                 continue  # which is told as something that is not used
             if not any((role.type, handler.name) in possible for handler in arming):
@@ -34,7 +40,7 @@ def report_silent(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
                     timer.span,
                     f"arm it at startup: `on start: arm {timer.name}`",
                 )
-            elif _recovers(role) and _stays_silent(role, arming, expiring):
+            elif _recovers(role) and _stays_silent(role, arming, expiring, recovering):
                 which = "" if not timer.fields else ", for each value that it was armed with"
                 diagnostics.warning(
                     Code.NEVER_STARTED,
@@ -49,6 +55,7 @@ def _stays_silent(
     role: checked.Role,
     arming: list[checked.Handler],
     expiring: list[checked.Handler],
+    recovering: bool,
 ) -> bool:
     """Whether a node that was down lacks a timer that it needs.
 
@@ -57,51 +64,48 @@ def _stays_silent(
     """
     if all(h in expiring or isinstance(h.event, checked.StartEvent) for h in arming):
         return True
-    recovering = any(isinstance(h.event, checked.RecoverEvent) for h in role.handlers)
     return not recovering and any(_goes_on(role, handler) for handler in expiring)
 
 
-def _possible(protocol: checked.Protocol) -> set[tuple[RoleType, str]]:
-    """Return the handlers, by role and name, whose event can come: the least set that is closed.
-
-    Conditions are not looked at.
-    """
-    found: set[tuple[RoleType, str]] = set()
-    armed: set[tuple[RoleType, str]] = set()
-    sent: set[tuple[RoleType, str]] = set()  # to which role, and what
-    forging = {byzantine.role for byzantine in protocol.byzantine}
-    sent |= {
-        (channel.receiver, message.name)
-        for message in protocol.messages
-        for channel in message.channels
-        if channel.sender in forging
-    }
-    growing = True
-    while growing:
-        growing = False
-        for role in protocol.roles:
-            for handler in role.handlers:
-                key = (role.type, handler.name)
-                if key in found or not _comes(role, handler.event, armed, sent):
-                    continue
-                growing = True
-                found.add(key)
-                armed |= {(role.type, name) for name in _armed(handler)}
-                sent |= set(_sent(handler))
+def timeout_handlers(role: checked.Role) -> defaultdict[str, list[checked.Handler]]:
+    """Return the handlers of each timer of a role, by the timer's name."""
+    found: defaultdict[str, list[checked.Handler]] = defaultdict(list)
+    for handler in role.handlers:
+        if isinstance(handler.event, checked.TimeoutEvent):
+            found[handler.event.timer.name].append(handler)
     return found
 
 
-def _comes(
-    role: checked.Role,
-    event: checked.Event,
-    armed: set[tuple[RoleType, str]],
-    sent: set[tuple[RoleType, str]],
-) -> bool:
+def _possible(protocol: checked.Protocol) -> set[tuple[RoleType, str]]:
+    """Return the handlers, by role and name, whose event can occur. Guards are ignored."""
+    waiting: defaultdict[object, list[tuple[RoleType, checked.Handler]]] = defaultdict(list)
+    for role in protocol.roles:
+        for handler in role.handlers:
+            waiting[_cause(role, handler.event)].append((role.type, handler))
+    forging = {byzantine.role for byzantine in protocol.byzantine}
+    causes: list[object] = [True]
+    causes += (
+        ("message", channel.receiver, message.name)
+        for message in protocol.messages
+        for channel in message.channels
+        if channel.sender in forging
+    )
+    found: set[tuple[RoleType, str]] = set()
+    while causes:
+        for type_, handler in waiting.pop(causes.pop(), ()):
+            found.add((type_, handler.name))
+            causes += (("timer", type_, name) for name in _armed(handler))
+            causes += (("message", *sent) for sent in _sent(handler))
+    return found
+
+
+def _cause(role: checked.Role, event: checked.Event) -> tuple[str, RoleType, str] | bool:
+    """Return what must be sent or armed before an event; or else whether it can occur."""
     match event:
         case checked.MessageEvent(message=message):
-            return (role.type, message.name) in sent
+            return "message", role.type, message.name
         case checked.TimeoutEvent(timer=timer):
-            return (role.type, timer.name) in armed
+            return "timer", role.type, timer.name
         case checked.RequestEvent() | checked.StartEvent():
             return True
         case checked.RecoverEvent():
@@ -126,10 +130,6 @@ def _sent(handler: checked.Handler) -> Iterator[tuple[RoleType, str]]:
             receiver = statement.receiver.type
             assert isinstance(receiver, RoleType)
             yield receiver, statement.message.name
-
-
-def _expires(handler: checked.Handler, timer: checked.Timer) -> bool:
-    return isinstance(handler.event, checked.TimeoutEvent) and handler.event.timer == timer
 
 
 def _goes_on(role: checked.Role, handler: checked.Handler) -> bool:

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from accordant.check import checked
+from accordant.check.silent import timeout_handlers
 from accordant.check.types import RoleType, SetType
 from accordant.check.walk import all_statements, everything, inner_blocks, own_expressions
 from accordant.diagnostics import Code, Diagnostics
@@ -19,7 +20,8 @@ from accordant.diagnostics import Code, Diagnostics
 def report_starvation(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
     """Warn of each `arm` that postpones the resending of earlier work for new work."""
     for role in protocol.roles:
-        backlogs = {timer.name: _backlog(role, timer) for timer in role.timers}
+        timeouts = timeout_handlers(role)
+        backlogs = {timer.name: _backlog(timeouts[timer.name], timer) for timer in role.timers}
         for handler in role.handlers:
             if not isinstance(handler.event, checked.RequestEvent | checked.MessageEvent):
                 continue
@@ -38,12 +40,10 @@ def report_starvation(protocol: checked.Protocol, diagnostics: Diagnostics) -> N
                     )
 
 
-def _backlog(role: checked.Role, timer: checked.Timer) -> set[str]:
+def _backlog(timeouts: list[checked.Handler], timer: checked.Timer) -> set[str]:
     """Return the variables that decide what a periodic timer resends."""
     found: set[str] = set()
-    for handler in role.handlers:
-        if not isinstance(handler.event, checked.TimeoutEvent) or handler.event.timer != timer:
-            continue
+    for handler in timeouts:
         body = list(all_statements(handler.body))
         periodic = any(isinstance(s, checked.Arm) and s.timer == timer for s in body)
         if (

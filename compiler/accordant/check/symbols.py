@@ -6,7 +6,6 @@ and the like, then variables, then definitions.
 
 from __future__ import annotations
 
-from collections import ChainMap
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import count
@@ -72,11 +71,14 @@ class Symbols:
 
     def scope(self, role: RoleType | None) -> Scope:
         """Return an empty scope in a handler of `role`, or in a property."""
-        own: dict[str, tuple[Span, str]] = {}
-        if role is not None:
-            for name, variable in self.variables.get(role.name, {}).items():
-                own[name] = (variable.span, f"a variable of {role.name}")
-        return Scope(self.numbers, ChainMap(own, self._outer()), self.declarations.uses)
+        own = {} if role is None else self.variables.get(role.name, {})
+
+        def outer(name: str) -> tuple[Span, str] | None:
+            if role is not None and name in own:
+                return own[name].span, f"a variable of {role.name}"
+            return self._outer().get(name)
+
+        return Scope(self.numbers, outer, self.declarations.uses)
 
     def _outer(self) -> dict[str, tuple[Span, str]]:
         """Return what is known everywhere, with its place and what it is."""

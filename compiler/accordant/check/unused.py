@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Container
 
 from accordant.check import checked
 from accordant.check.declarations import Declarations, is_role, routines_of
@@ -16,8 +17,14 @@ def report_unused(
     protocol: checked.Protocol, declarations: Declarations, diagnostics: Diagnostics
 ) -> None:
     """Warn of what is sent and not handled, or declared and not used."""
+    handled = {
+        (event.message.name, event.sender.type, role.type)
+        for role in protocol.roles
+        for handler in role.handlers
+        if isinstance(event := handler.event, checked.MessageEvent)
+    }
     for message in protocol.messages:
-        _message(message, protocol, diagnostics)
+        _message(message, handled, diagnostics)
     for request in protocol.requests:
         if not request.roles:
             diagnostics.warning(
@@ -50,7 +57,7 @@ def report_unused(
 
 
 def _message(
-    message: checked.Message, protocol: checked.Protocol, diagnostics: Diagnostics
+    message: checked.Message, handled: Container[object], diagnostics: Diagnostics
 ) -> None:
     if not message.channels:
         diagnostics.warning(
@@ -59,15 +66,8 @@ def _message(
             message.span,
             "send it with `send`, `reply` or `broadcast`, or remove it",
         )
-    handled = {
-        (event.sender.type, role.type)
-        for role in protocol.roles
-        for handler in role.handlers
-        if isinstance(event := handler.event, checked.MessageEvent)
-        and event.message.name == message.name
-    }
     for channel in message.channels:
-        if (channel.sender, channel.receiver) not in handled:
+        if (message.name, channel.sender, channel.receiver) not in handled:
             diagnostics.warning(
                 Code.NEVER_HANDLED,
                 f"`{message.name}` is sent to {channel.receiver} by {channel.sender}, "

@@ -103,7 +103,8 @@ def with_clocks(storage: Storage, protocol: checked.Protocol, model: Model) -> M
         own = [action for action in model.actions if action.role == role.type.name]
         timers = [timer for timer in model.timers if timer.role.name == role.type.name]
         own += _ignored_timeouts(storage, protocol, role, timers, own)
-        actions += (_timed(protocol, layout, role, timers, action) for action in own)
+        deadlines = [layout.deadline_of(timer) for timer in timers]
+        actions += (_timed(protocol, layout, role, deadlines, action) for action in own)
     if roles:
         actions.append(_tick(storage, layout, roles))
     members = (d.member for d in storage.shapes.sorts.values() if isinstance(d, SetSort))
@@ -165,14 +166,13 @@ def _timed(
     protocol: checked.Protocol,
     layout: ClockLayout,
     role: checked.Role,
-    timers: Sequence[TimerLayout],
+    deadlines: Sequence[Symbol],
     action: Action,
 ) -> Action:
     """Return an action of a role with its effect on deadlines; a timeout waits for its own."""
     names, trigger, node = unused_names(action), action.trigger, action.node
     guard, effects, updates = action.guard, action.effects, list(action.updates)
-    for declared, timer in zip(role.timers, timers, strict=True):
-        symbol = layout.deadline_of(timer)
+    for timer, symbol in zip(role.timers, deadlines, strict=True):
         if isinstance(trigger, TimedOut) and trigger.timer == timer.name:
             fields = [field.variables for field in trigger.fields]
             deadline = names.fresh("deadline", INT)
@@ -184,9 +184,7 @@ def _timed(
         if isinstance(trigger, Crashed) or action.loses_timers:
             value = conjunction((row, negation(equal(formals[0], node))))
         else:
-            value = deadline_after(
-                row, node, due_at(protocol.clocks, node, declared), effects, names
-            )
+            value = deadline_after(row, node, due_at(protocol.clocks, node, timer), effects, names)
         if value != row and not action.raises:
             updates.append(Update(symbol, formals, value))
     return replace(action, guard=guard, updates=tuple(updates))

@@ -59,6 +59,10 @@ class Effects:
         has = value.some if isinstance(value, OptionValue) else value.contains
         return Elements(variables, has(variables))
 
+    def timers(self) -> set[str]:
+        """Return the names of the timers that the handler arms or disarms."""
+        return {effect.name for effect, _ in self._found if effect.kind not in ("send", "output")}
+
     def arming(
         self, timers: Sequence[TimerLayout], fired: tuple[str, Columns] | None = None
     ) -> Iterator[Update]:

@@ -74,10 +74,9 @@ from accordant.model.term import (
 class Scope(Context):
     """What an expression can see.
 
-    `node` is the node that steps, in a handler. `own` gives the present values of its variables
-    (and of the protocol's ghosts) by role ("" for the ghosts) and name; what it does not have is
-    read from the state.
-    `before` are the same variables before the step, so that what was written is known, and
+    `node` is the node that steps, in a handler. `before` gives the values of its variables (and of
+    the protocol's ghosts) before the step, by role ("" for the ghosts) and name; others are read
+    from the state. `own` has the present values of those that the step has assigned, and
     `records` the rows that the step has added to histories so far: a formula in a handler sees
     them also where it does not know that a node is the one that steps.
     """
@@ -369,7 +368,7 @@ class Scope(Context):
 
     def _variable(self, role: str, name: str, prefix: Columns, old: bool) -> SymbolicValue:
         """Return a variable of the protocol or of the node `prefix`, as it is now."""
-        own = self.own.get((role, name))
+        own = self.own.get((role, name), self.before.get((role, name)))
         if own is not None and all(node == self.node for node in prefix):
             return own
         stored = values.read(earlier(self, self.storage.variable(role, name).stored, old), prefix)

@@ -184,13 +184,15 @@ class HandlerScope(StepScope):
             for outcome, holds in ((True, condition), (False, negation(condition))):
                 taken_if = conjunction((path, holds))
                 self.effects.branch(branches[0].condition.span, outcome, taken_if, Loop())
-        start, written, earlier = dict(self.now), len(self._writes), self.obligations.names
+        start, written, earlier = self.now.copy(), len(self._writes), self.obligations.names
         self.run(branches[0].body, conjunction((path, condition)))
-        taken = dict(self.now)
-        self.now.update(start)
+        taken = self.now.copy()
+        self.assigned.clear()
+        self.assigned.update(start.maps[0])
         with self.obligations.beside(self.obligations.names - earlier):
             self._branch(branches[1:], otherwise, conjunction((path, negation(condition))))
-        for place, value in taken.items():
+        for place in self.storage.in_order({*taken.maps[0], *self.assigned}):
+            value = taken[place]
             if value is self.now[place]:
                 continue
             if self.sharing.enabled and not isinstance(value, Scalar | Parts):
@@ -440,14 +442,10 @@ class HandlerScope(StepScope):
 
     def updates(self) -> Iterator[Update]:
         """Yield what has changed."""
-        for layout in (*self.storage.roles, self.storage.ghosts):
-            if layout.name not in (self.role, ""):
-                continue
-            for variable in layout.variables:
-                place = (layout.name, variable.name)
-                if self.now[place] is not self.before[place]:
-                    formals = () if layout.sort is None else (self._formal(layout.sort),)
-                    yield from self._updates_of(variable, formals, self.now[place])
+        for place in self.storage.in_order(self.assigned):
+            if self.now[place] is not self.before[place]:
+                formals = (self._formal(self.stepping.sort),) if place[0] else ()
+                yield from self._updates_of(self.storage.variable(*place), formals, self.now[place])
         rows: dict[Symbol, list[Callable[[Columns], Term]]] = {}
         for record in self.records:
             rows.setdefault(record.symbol, []).append(record.row)

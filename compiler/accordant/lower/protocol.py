@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import cached_property
 from typing import assert_never
 
 from msgspec.structs import replace
@@ -104,7 +105,8 @@ def lower(protocol: checked.Protocol) -> Model:
             history_relation(Scope(storage, Names()), definition)
     actions: list[Action] = []
     for role in protocol.roles:
-        own = [a for handler in role.handlers for a in _handler_actions(storage, role, handler)]
+        timers = _Timers(storage, role)
+        own = [a for h in role.handlers for a in _handler_actions(storage, role, timers, h)]
         actions.extend(own)
         actions.extend(skip_actions(storage, protocol, role, [a for a in own if not a.raises]))
         crash = _crash_action(storage, protocol, role)
@@ -168,7 +170,7 @@ def lower(protocol: checked.Protocol) -> Model:
         ),
         scenarios=tuple(lower_scenario(storage, actions, s) for s in protocol.scenarios),
         byzantine=tuple(lower_faults(byzantine) for byzantine in protocol.byzantine),
-        timers=tuple(timer for role in protocol.roles for timer in _timers(storage, role)),
+        timers=tuple(timer for role in protocol.roles for timer in _Timers(storage, role).all),
     )
     model = with_links(storage, protocol, with_clocks(storage, protocol, model))
     model = with_objects(storage, protocol, with_histories(storage, model))
@@ -228,18 +230,18 @@ def _spoken_of(protocol: checked.Protocol) -> frozenset[tuple[str, str]]:
 
 
 def _handler_actions(
-    storage: Storage, role: checked.Role, handler: checked.Handler
+    storage: Storage, role: checked.Role, timers: _Timers, handler: checked.Handler
 ) -> list[Action]:
     with suppress(NeedsSharing, RecursionError, SpecError):  # an error in the spec comes again
-        return _lowered(storage, role, handler, sharing=False)
+        return _lowered(storage, role, timers, handler, sharing=False)
     try:
-        return _lowered(storage, role, handler, sharing=True)
+        return _lowered(storage, role, timers, handler, sharing=True)
     except RecursionError:  # each statement goes on from the values that the last one left
         raise too_large(handler.span) from None
 
 
 def _lowered(
-    storage: Storage, role: checked.Role, handler: checked.Handler, sharing: bool
+    storage: Storage, role: checked.Role, timers: _Timers, handler: checked.Handler, sharing: bool
 ) -> list[Action]:
     names = Names()
     node = names.fresh("self", Sort(role.type.name))
@@ -261,6 +263,7 @@ def _lowered(
     fired = None
     if isinstance(trigger, system.TimedOut):
         fired = trigger.timer, tuple(v for field in trigger.fields for v in field.variables)
+    touched = scope.effects.timers().union(fired[:1] if fired else ())
     action = Action(
         name=f"{role.type.name}.{handler.name}",
         role=role.type.name,
@@ -279,14 +282,14 @@ def _lowered(
         sets=conjunction(scope.sets),
         fresh=tuple(scope.fresh),
         above=conjunction(scope.above),
-        arming=tuple(scope.effects.arming(_timers(storage, role), fired)),
-        restarts=tuple(scope.effects.restarts(_timers(storage, role))),
+        arming=tuple(scope.effects.arming(timers.named(touched), fired)),
+        restarts=tuple(scope.effects.restarts(timers.named(touched))),
         effects=tuple(scope.effects.lowered()),
         branches=tuple(scope.effects.branches),
         questions=tuple(scope.questions.lowered()),
     )
     if handler.when == "restart":
-        disarmed = tuple(_disarmed(timer, node) for timer in _timers(storage, role))
+        disarmed = tuple(_disarmed(timer, node) for timer in timers.all)
         action = replace(action, arming=disarmed, loses_timers=True)
     raising = list(raising_actions(action, scope.raising))
     for formula in (
@@ -299,16 +302,29 @@ def _lowered(
     return [*raising, action]
 
 
-def _timers(storage: Storage, role: checked.Role) -> tuple[system.TimerLayout, ...]:
-    """Return the timers of a role, each with the relation that says which of them run."""
-    sort = Sort(role.type.name)
-    found = []
-    for timer in role.timers:
-        shapes = tuple(storage.shapes.of(field.type) for field in timer.fields)
-        columns = (leaf for shape in shapes for leaf in leaves(shape))
-        armed = Symbol(f"armed {sort}.{timer.name}", (sort, *columns), BOOL, mutable=True)
-        found.append(system.TimerLayout(timer.name, sort, armed, not role.never_crashes, shapes))
-    return tuple(found)
+class _Timers:
+    """The timers of a role. They are laid out on first use, which may declare sorts."""
+
+    def __init__(self, storage: Storage, role: checked.Role) -> None:
+        self._storage, self._role = storage, role
+        self._numbers = {timer.name: number for number, timer in enumerate(role.timers)}
+
+    @cached_property
+    def all(self) -> tuple[system.TimerLayout, ...]:
+        """Each timer, with the relation that says which of its instances run."""
+        sort, crashes = Sort(self._role.type.name), not self._role.never_crashes
+        found = []
+        for timer in self._role.timers:
+            shapes = tuple(self._storage.shapes.of(field.type) for field in timer.fields)
+            columns = (leaf for shape in shapes for leaf in leaves(shape))
+            armed = Symbol(f"armed {sort}.{timer.name}", (sort, *columns), BOOL, mutable=True)
+            found.append(system.TimerLayout(timer.name, sort, armed, crashes, shapes))
+        return tuple(found)
+
+    def named(self, names: set[str]) -> list[system.TimerLayout]:
+        """Return some of the timers, in the order of their declarations."""
+        timers = self.all
+        return [timers[number] for number in sorted(self._numbers[name] for name in names)]
 
 
 def _enter_phase(scope: HandlerScope, event: checked.Event) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
@@ -36,6 +37,8 @@ from accordant.model.term import (
     negation,
 )
 
+_Receivers = list[tuple[Action, system.Received]]
+
 
 def skip_actions(
     storage: Storage, protocol: checked.Protocol, role: checked.Role, handled: Sequence[Action]
@@ -61,11 +64,16 @@ def skip_actions(
         scope.now[place] = Scalar(Element("Up", present.term.sort))
         yield _skip(scope, protocol, role, f"skip_{event}", trigger, (due,), blocked)
     taken = {"skip_start", "skip_recover", *(f"skip_timeout_{t.name}" for t in role.timers)}
+    receiving: defaultdict[tuple[str, Sort], _Receivers] = defaultdict(list)
+    for action in handled:
+        if isinstance(received := action.trigger, system.Received):
+            receiving[received.message, received.sender.sort].append((action, received))
     for message in protocol.messages:
         for channel in message.channels if message.order != "any" else ():
             if channel.receiver == role.type:
                 origin = Sort(channel.sender.name)
-                if skip := _skip_message(storage, protocol, role, message, origin, handled):
+                receivers = receiving[message.name, origin]
+                if skip := _skip_message(storage, protocol, role, message, origin, receivers):
                     while skip.handler in taken:  # a message may be called `start`
                         skip = replace(skip, name=f"{skip.name}_", handler=f"{skip.handler}_")
                     taken.add(skip.handler)
@@ -78,15 +86,9 @@ def _skip_message(
     role: checked.Role,
     message: checked.Message,
     origin: Sort,
-    handled: Sequence[Action],
+    handlers: _Receivers,
 ) -> Action | None:
     """Return the action that consumes a message from a node of `origin`, unless none is refused."""
-    handlers = [
-        (action, trigger)
-        for action in handled
-        if isinstance(trigger := action.trigger, system.Received)
-        and (trigger.message, trigger.sender.sort) == (message.name, origin)
-    ]
     scope = _scope(storage, role, [action for action, _ in handlers])
     layout, node = storage.signature("message", message.name), scope.stepping
     phase = scope.now.get((role.type.name, "phase"))

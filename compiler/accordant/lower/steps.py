@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
@@ -60,15 +61,17 @@ class StepScope(Scope):
         span: Span | None = None,
         sharing: bool = True,
     ) -> None:
-        before: dict[Place, SymbolicValue] = {}
-        for layout in (*storage.roles, storage.ghosts):
-            if layout.name in (role, ""):
-                prefix: Columns = () if layout.sort is None else (node,)
-                for variable in layout.variables:
-                    place = (layout.name, variable.name)
-                    before[place] = values.read(variable.stored, prefix)
-        self.now: dict[Place, SymbolicValue] = dict(before)
-        super().__init__(storage, names, node, self.now, before)
+        if (role, node) not in storage.before_steps:
+            storage.before_steps[role, node] = {
+                (layout.name, v.name): values.read(v.stored, () if layout.sort is None else (node,))
+                for layout in (*storage.roles, storage.ghosts)
+                if layout.name in (role, "")
+                for v in layout.variables
+            }
+        before = storage.before_steps[role, node]
+        self.assigned: dict[Place, SymbolicValue] = {}
+        self.now = ChainMap(self.assigned, before)  # writes go to `assigned`
+        super().__init__(storage, names, node, self.assigned, before)
         self.role = role
         self.stepping = node
         self.span = span

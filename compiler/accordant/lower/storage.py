@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import product
 from typing import Literal, assert_never
 
@@ -14,6 +15,7 @@ from accordant.check import checked, types
 from accordant.check.suggestions import snake_case
 from accordant.diagnostics import Span
 from accordant.lower.shapes import Shapes, has_set_sort
+from accordant.lower.values import SymbolicValue
 from accordant.model.layout import (
     FieldLayout,
     Flat,
@@ -160,7 +162,7 @@ class DeclaredHistory:
     span: Span
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Storage:
     """All sorts, layouts and symbols of one protocol.
 
@@ -190,6 +192,21 @@ class Storage:
     )
     placeholders: dict[Symbol, Placeholder] = dataclasses.field(default_factory=dict, compare=False)
 
+    @cached_property
+    def before_steps(self) -> dict[tuple[str, Var], dict[tuple[str, str], SymbolicValue]]:
+        """A cache, by role and stepping node, of the variables' values before a step."""
+        return {}
+
+    @cached_property
+    def _variables(self) -> dict[tuple[str, str], tuple[int, VariableLayout]]:
+        found = ((one.name, v) for one in (*self.roles, self.ghosts) for v in one.variables)
+        return {(role, v.name): (number, v) for number, (role, v) in enumerate(found)}
+
+    @cached_property
+    def _signatures(self) -> dict[tuple[str, str], SignatureLayout]:
+        layouts = {"message": self.messages, "request": self.requests, "output": self.outputs}
+        return {(kind, layout.name): layout for kind in layouts for layout in layouts[kind]}
+
     def declaration(self, name: str) -> DeclaredSort:
         """Return the declaration of a sort."""
         return next(d for d in self.sorts if d.sort.name == name)
@@ -202,25 +219,21 @@ class Storage:
 
     def variable(self, role: str, name: str) -> VariableLayout:
         """Return the layout of a variable; `role` is "" for the protocol's ghosts."""
-        layouts = (self.ghosts,) if role == "" else self.roles
-        for layout in layouts:
-            if layout.name == role:
-                for variable in layout.variables:
-                    if variable.name == name:
-                        return variable
-        raise KeyError((role, name))
+        return self._variables[role, name][1]
+
+    def in_order(self, variables: Iterable[tuple[str, str]]) -> list[tuple[str, str]]:
+        """Sort variables, given by role and name, as they are laid out."""
+        return sorted(variables, key=lambda variable: self._variables[variable][0])
 
     def has_phase(self, role: str) -> bool:
         """Whether nodes of the role have a phase."""
-        layout = next(layout for layout in self.roles if layout.name == role)
-        return any(variable.name == "phase" for variable in layout.variables)
+        return (role, "phase") in self._variables
 
     def signature(
         self, kind: Literal["message", "request", "output"], name: str
     ) -> SignatureLayout:
         """Return the layout of a message, request or output."""
-        layouts = {"message": self.messages, "request": self.requests, "output": self.outputs}
-        return next(layout for layout in layouts[kind] if layout.name == name)
+        return self._signatures[kind, name]
 
     @property
     def symbols(self) -> tuple[Symbol, ...]:
@@ -340,7 +353,7 @@ def relative_sort(quorum: types.QuorumType) -> Sort:
 def relative_quorums(protocol: checked.Protocol) -> list[checked.Quorum]:
     """Return the quorums that are used with `of`."""
     used = set[str]()
-    for node in checked.walk(protocol):
+    for node in checked.walk(protocol if protocol.quorums else ()):
         if isinstance(node, checked.Includes) and node.base is not None:
             used.add(node.quorum.name)
         elif isinstance(node, checked.QuorumOf):
