@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 from accordant.diagnostics import Diagnostics, Source
-from accordant.syntax import table
+from accordant.syntax import parser_cache
 from accordant.syntax.automaton import END
 from accordant.syntax.parser import read
-from accordant.syntax.table import load_parser, table_directories
+from accordant.syntax.parser_cache import load_parser, table_directories
 from lark import Lark, Token, Tree
 
 SPECS = Path(__file__).parents[2] / "specs"
@@ -72,8 +72,8 @@ def test_a_part_that_is_passed_on_stands_where_it_did(
     text = (SPECS / f"{name}.accord").read_text("utf-8")
     tokens = [*read(Source(name, text), Diagnostics())[1], Token(END, "")]
     found = []
-    for passes_on in (table._passes_on, lambda rule: False):
-        monkeypatch.setattr(table, "_passes_on", passes_on)
+    for passes_on in (parser_cache._passes_on, lambda rule: False):
+        monkeypatch.setattr(parser_cache, "_passes_on", passes_on)
         parser = load_parser().parse_interactive()
         found.append(with_places([parser.feed_token(token) for token in tokens][-1]))
     assert found[0] == found[1]

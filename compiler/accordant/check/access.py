@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from accordant.check import checked, clocks, lists, operations
-from accordant.check.failure import ERROR, broken, failure
+from accordant.check.context import Context
+from accordant.check.error_type import ERROR, broken, failure
 from accordant.check.mode import Mode
-from accordant.check.spellings import SIZE_WORDS
+from accordant.check.python_hints import SIZE_WORDS
 from accordant.check.suggestions import listing, suggest
-from accordant.check.surroundings import Surroundings
 from accordant.check.types import (
     ListType,
     MapType,
@@ -26,7 +26,7 @@ NEIGHBOURS = ("next", "previous")
 
 
 def read(
-    place: Surroundings, node: checked.Expression | None, variable: checked.Variable, span: Span
+    place: Context, node: checked.Expression | None, variable: checked.Variable, span: Span
 ) -> checked.Expression:
     """Return a read of `variable`, if this place may read it."""
     label = (Label(variable.span, "declared here"),)
@@ -44,7 +44,7 @@ def read(
     return checked.Read(node, variable, span)
 
 
-def bad_initial_value(place: Surroundings, span: Span, declared: Span | None) -> checked.Expression:
+def bad_initial_value(place: Context, span: Span, declared: Span | None) -> checked.Expression:
     """Report an initial value that reads a variable."""
     return place.error(
         Code.BAD_INITIAL_VALUE,
@@ -55,9 +55,7 @@ def bad_initial_value(place: Surroundings, span: Span, declared: Span | None) ->
     )
 
 
-def field_of(
-    place: Surroundings, node: tree.FieldExpression, hint: Type | None
-) -> checked.Expression:
+def field_of(place: Context, node: tree.FieldExpression, hint: Type | None) -> checked.Expression:
     """Return `e.name`; `hint` is the type that would fit here."""
     counted = hint if node.field.text in NEIGHBOURS else None
     subject = operations.object_named(place, node.subject) or place.infer(node.subject, counted)
@@ -134,7 +132,7 @@ def field_of(
 
 
 def unknown_field(
-    place: Surroundings, node: tree.FieldExpression, subject: Type, known: list[str]
+    place: Context, node: tree.FieldExpression, subject: Type, known: list[str]
 ) -> checked.Expression:
     """Report a field that there is not, with those that there are."""
     place.symbols.declarations.uses.unknown(node.field, known)
@@ -147,7 +145,7 @@ def unknown_field(
 
 
 def variable_of(
-    place: Surroundings, node: tree.FieldExpression, subject: checked.Expression, role: RoleType
+    place: Context, node: tree.FieldExpression, subject: checked.Expression, role: RoleType
 ) -> checked.Expression:
     """Return `n.variable`: of any node in a formula, of `self` in code."""
     if place.mode is Mode.INITIAL:
@@ -184,7 +182,7 @@ def variable_of(
     return read(place, subject, variable, node.span)
 
 
-def lookup(place: Surroundings, node: tree.IndexExpression) -> checked.Expression:
+def lookup(place: Context, node: tree.IndexExpression) -> checked.Expression:
     """Return `m[k]` or `xs[i]`."""
     subject = place.container(node.subject)
     type_ = subject.type
@@ -208,7 +206,7 @@ def lookup(place: Surroundings, node: tree.IndexExpression) -> checked.Expressio
     return checked.Lookup(type_.value, subject, key(place, node, type_), node.span)
 
 
-def key(place: Surroundings, node: tree.IndexExpression, type_: MapType) -> checked.Expression:
+def key(place: Context, node: tree.IndexExpression, type_: MapType) -> checked.Expression:
     """Return the key that the indices make."""
     if len(node.indices) == 1:
         return place.check(node.indices[0], type_.key)

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from accordant.check import checked, clears, lists, maps
+from accordant.check.assignment_targets import Place, place_of
+from accordant.check.error_type import ERROR, broken
 from accordant.check.expressions import Expressions
-from accordant.check.failure import ERROR, broken
-from accordant.check.places import Place, place_of
 from accordant.check.sets import change_of
 from accordant.check.types import IntType, ListType, MapType, OrderedType, RecordType, SetType
 from accordant.diagnostics import Code

@@ -27,20 +27,20 @@ from accordant.check import (
     undefined,
     walk,
 )
-from accordant.check.failure import broken, failure
+from accordant.check.context import Context
+from accordant.check.error_type import broken, failure
 from accordant.check.mode import Mode
-from accordant.check.spellings import SIZE_WORDS
+from accordant.check.python_hints import SIZE_WORDS
 from accordant.check.suggestions import listing, suggest
-from accordant.check.surroundings import Surroundings
 from accordant.check.types import INT, ListType, MapType, QuorumType, SetType, Type
 from accordant.diagnostics import Code
 from accordant.syntax import tree
 
 _Call: TypeAlias = tree.CallExpression
 _Result: TypeAlias = "checked.Expression | None"
-_Rule: TypeAlias = Callable[[Surroundings, _Call, "Type | None"], "_Result"]
+_Rule: TypeAlias = Callable[[Context, _Call, "Type | None"], "_Result"]
 _GeneratorRule: TypeAlias = Callable[
-    [Surroundings, tree.AggregateExpression, "Type | None"], checked.Expression
+    [Context, tree.AggregateExpression, "Type | None"], checked.Expression
 ]
 
 
@@ -69,7 +69,7 @@ class Builtin:
         return f"write `{re.sub(r': [^,)]*|, …', '', self.signatures[0])}`"
 
 
-def call(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+def call(place: Context, node: _Call, hint: Type | None) -> _Result:
     """Return a call of a built-in function; None if there is none of that name."""
     builtin = BUILTINS.get(node.function.text)
     if builtin is None:
@@ -85,7 +85,7 @@ def call(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
 
 
 def aggregate(
-    place: Surroundings, node: tree.AggregateExpression, hint: Type | None
+    place: Context, node: tree.AggregateExpression, hint: Type | None
 ) -> checked.Expression:
     """Return a built-in function of a generator."""
     name = node.function.text
@@ -118,7 +118,7 @@ def _defined(parameters: tuple[Type, ...], meaning: Callable[..., checked.Expres
     The call is undefined if an argument is, even where the definition does not evaluate it.
     """
 
-    def rule(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+    def rule(place: Context, node: _Call, hint: Type | None) -> _Result:
         if len(node.arguments) != len(parameters):
             return None
         arguments = list(map(place.check, node.arguments, parameters))
@@ -130,7 +130,7 @@ def _defined(parameters: tuple[Type, ...], meaning: Callable[..., checked.Expres
     return rule
 
 
-def _size(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+def _size(place: Context, node: _Call, hint: Type | None) -> _Result:
     if len(node.arguments) != 1:
         return None
     (argument,) = node.arguments
@@ -156,7 +156,7 @@ def _size(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
     )
 
 
-def _of_list_builder(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+def _of_list_builder(place: Context, node: _Call, hint: Type | None) -> _Result:
     """Check `f([e for x in s])` as `f(e for x in s)`."""
     match node.arguments:
         case (tree.ListBuilder(generator=generator),):
@@ -166,7 +166,7 @@ def _of_list_builder(place: Surroundings, node: _Call, hint: Type | None) -> _Re
             return None
 
 
-def _sum(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+def _sum(place: Context, node: _Call, hint: Type | None) -> _Result:
     if len(node.arguments) != 1 or isinstance(node.arguments[0], tree.ListBuilder):
         return _of_list_builder(place, node, hint)
     if place.mode is Mode.INITIAL:
@@ -179,7 +179,7 @@ def _sum(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
 
 
 def _sum_over(
-    place: Surroundings, node: tree.AggregateExpression, hint: Type | None
+    place: Context, node: tree.AggregateExpression, hint: Type | None
 ) -> checked.Expression:
     inner, generator = place.asking(False), node.generator
     if any(isinstance(binder, tree.PendingBinder) for binder in generator.binders):
@@ -190,7 +190,7 @@ def _sum_over(
         return checked.Sum(bound, where, inner.check(generator.element, INT), node.span)
 
 
-def _extreme(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+def _extreme(place: Context, node: _Call, hint: Type | None) -> _Result:
     match node.arguments:
         case ():
             return None
@@ -203,14 +203,14 @@ def _extreme(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
 
 
 def _extreme_over(
-    place: Surroundings, node: tree.AggregateExpression, hint: Type | None
+    place: Context, node: tree.AggregateExpression, hint: Type | None
 ) -> checked.Expression:
     call_ = tree.CallExpression(node.function, (node.generator,), node.span)
     return extremes.call(place, call_, hint)
 
 
 def _quantifier(
-    place: Surroundings, node: tree.AggregateExpression, hint: Type | None
+    place: Context, node: tree.AggregateExpression, hint: Type | None
 ) -> checked.Expression:
     is_any, generator, body = node.function.text == "any", node.generator, node.generator.element
     if generator.condition is not None:
@@ -220,7 +220,7 @@ def _quantifier(
     return formulas.quantifier(place, tree.Quantifier(kind, generator.binders, body, node.span))
 
 
-def _set(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+def _set(place: Context, node: _Call, hint: Type | None) -> _Result:
     if len(node.arguments) != 1:
         return None if node.arguments else place.infer(tree.SetExpression((), node.span), hint)
     source = place.as_set(node.arguments[0])
@@ -234,7 +234,7 @@ def _set(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
     return checked.SetOf(SetType(type_), ranges, None, checked.Local(each, node.span), node.span)
 
 
-def _list(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+def _list(place: Context, node: _Call, hint: Type | None) -> _Result:
     found = place.glance(node.arguments[0]) if len(node.arguments) == 1 else None
     if not isinstance(found, checked.Interval) or found.type.element != INT:
         return None
@@ -244,7 +244,7 @@ def _list(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
     return checked.ListOf(ListType(INT), source, None, number, node.span)
 
 
-def _total(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+def _total(place: Context, node: _Call, hint: Type | None) -> _Result:
     match node.arguments:
         case (tree.NameExpression(name=role),):
             return integers.total(place, role, node)
@@ -252,11 +252,11 @@ def _total(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
             return None
 
 
-def _old(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+def _old(place: Context, node: _Call, hint: Type | None) -> _Result:
     return temporal.old(place, node.arguments[0], node.span) if len(node.arguments) == 1 else None
 
 
-def _repeated(place: Surroundings, node: _Call, hint: Type | None) -> _Result:
+def _repeated(place: Context, node: _Call, hint: Type | None) -> _Result:
     match node.arguments:
         case (tree.SentExpression(kind="pending") as event,):
             return links.repeated(place, event, node.span)

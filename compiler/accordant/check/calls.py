@@ -13,15 +13,15 @@ from accordant.check import (
     integers,
     numerals,
     operations,
-    spellings,
+    python_hints,
     undefined,
     walk,
 )
+from accordant.check.context import Context
 from accordant.check.declarations import Routine, kind_of, routines_of
-from accordant.check.failure import ERROR, broken, failure
+from accordant.check.error_type import ERROR, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.suggestions import suggest
-from accordant.check.surroundings import Surroundings
 from accordant.check.types import MapType, OrderedType, RoleType, TupleType, Type
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
@@ -32,7 +32,7 @@ LARGEST: Final = 200_000
 
 
 def constant(
-    place: Surroundings,
+    place: Context,
     node: tree.NameExpression,
     declaration: tree.FunctionDeclaration,
     hint: Type | None,
@@ -55,7 +55,7 @@ def constant(
     return checked.IntValue(number, node.span)
 
 
-def call(place: Surroundings, node: tree.CallExpression) -> checked.Expression | None:
+def call(place: Context, node: tree.CallExpression) -> checked.Expression | None:
     """Return the call of a function; None if the name is not that of a function or procedure."""
     subject = _subject(place, node)
     if node.node is not None and (subject is None or not isinstance(subject.type, RoleType)):
@@ -100,7 +100,7 @@ def call(place: Surroundings, node: tree.CallExpression) -> checked.Expression |
 
 
 def shared(
-    place: Surroundings, node: tree.CallExpression, declaration: tree.VariableDeclaration
+    place: Context, node: tree.CallExpression, declaration: tree.VariableDeclaration
 ) -> checked.Expression:
     """Return the call of a constant function, as a lookup in the map that it is."""
     variable = place.symbols.constants[declaration.name.text]
@@ -119,7 +119,7 @@ def shared(
     return checked.Lookup(map_.value, checked.Read(None, variable, node.span), key, node.span)
 
 
-def perform(place: Surroundings, node: tree.Perform) -> checked.Statement | None:
+def perform(place: Context, node: tree.Perform) -> checked.Statement | None:
     """Return the call of a procedure."""
     written, subject = node.call, _subject(place, node.call)
     if not isinstance(subject, checked.SelfNode):
@@ -145,7 +145,7 @@ def perform(place: Surroundings, node: tree.Perform) -> checked.Statement | None
     return None if _too_large(place, found, node.span) else found
 
 
-def _subject(place: Surroundings, node: tree.CallExpression) -> checked.Expression | None:
+def _subject(place: Context, node: tree.CallExpression) -> checked.Expression | None:
     """Return the node at which a call is made, if there is one."""
     if node.node is not None:
         return operations.object_named(place, node.node) or place.container(node.node)
@@ -153,7 +153,7 @@ def _subject(place: Surroundings, node: tree.CallExpression) -> checked.Expressi
 
 
 def _declaration(
-    place: Surroundings, node: tree.CallExpression, subject: checked.Expression | None
+    place: Context, node: tree.CallExpression, subject: checked.Expression | None
 ) -> tuple[Routine | None, RoleType | None]:
     """Return what is called, and its role."""
     declarations, name = place.symbols.declarations, node.function
@@ -170,7 +170,7 @@ def _declaration(
 
 
 def _arguments(
-    place: Surroundings, node: tree.CallExpression, routine: checked.Function | checked.Procedure
+    place: Context, node: tree.CallExpression, routine: checked.Function | checked.Procedure
 ) -> tuple[checked.Expression, ...]:
     parameters = tuple((p.name, p.type) for p in routine.parameters)
     return place.asking(False).arguments(
@@ -178,7 +178,7 @@ def _arguments(
     )
 
 
-def _too_large(place: Surroundings, node: object, span: Span) -> bool:
+def _too_large(place: Context, node: object, span: Span) -> bool:
     if next(islice(checked.walk(node), LARGEST, None), None) is None:
         return False
     help_ = "the model inlines every call: name repeated results with `let`"
@@ -186,14 +186,14 @@ def _too_large(place: Surroundings, node: object, span: Span) -> bool:
     return True
 
 
-def _failed(place: Surroundings, node: tree.CallExpression) -> checked.Expression:
+def _failed(place: Context, node: tree.CallExpression) -> checked.Expression:
     for argument in node.arguments:
         place.infer(argument, ERROR)
     return failure(node.span)
 
 
 def _no_method(
-    place: Surroundings, node: tree.CallExpression, subject: checked.Expression | None
+    place: Context, node: tree.CallExpression, subject: checked.Expression | None
 ) -> checked.Expression:
     """Report `e.f(…)` where `e` is not a node that the call can be made at."""
     if subject is None or broken(subject.type):
@@ -202,12 +202,12 @@ def _no_method(
         message = "a node can't call a procedure of another node"
         return place.error(Code.FOREIGN_VARIABLE, message, node.span, "send it a message")
     message = f"a value of type {subject.type} has no method `{node.function.text}`"
-    help_ = spellings.for_method(subject.type, node)
+    help_ = python_hints.for_method(subject.type, node)
     return place.error(Code.UNKNOWN_FIELD, message, node.function.span, help_)
 
 
 def _unknown(
-    place: Surroundings, node: tree.CallExpression, subject: checked.Expression | None, noun: str
+    place: Context, node: tree.CallExpression, subject: checked.Expression | None, noun: str
 ) -> checked.Expression:
     assert subject is not None
     declarations, name = place.symbols.declarations, node.function.text

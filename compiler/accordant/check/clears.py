@@ -7,9 +7,9 @@ time, and says something of it.
 from __future__ import annotations
 
 from accordant.check import checked, walk
+from accordant.check.assignment_targets import place_of
+from accordant.check.error_type import ERROR, broken
 from accordant.check.expressions import Expressions
-from accordant.check.failure import ERROR, broken
-from accordant.check.places import place_of
 from accordant.check.types import BOOL, MapType
 from accordant.diagnostics import Code, Label
 from accordant.syntax import tree

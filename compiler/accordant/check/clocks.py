@@ -6,10 +6,10 @@ from fractions import Fraction
 from typing import Final
 
 from accordant.check import checked
+from accordant.check.context import Context
 from accordant.check.declarations import is_object
-from accordant.check.failure import broken, failure
+from accordant.check.error_type import broken, failure
 from accordant.check.mode import Mode
-from accordant.check.surroundings import Surroundings
 from accordant.check.types import INT, RoleType
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
@@ -47,12 +47,12 @@ def declared(protocol: tree.Protocol, diagnostics: Diagnostics) -> checked.Clock
     return checked.Clocks((drift.numerator, drift.denominator), first.span)
 
 
-def are_declared(place: Surroundings) -> bool:
+def are_declared(place: Context) -> bool:
     """Whether the spec has clocks."""
     return bool(place.symbols.declarations.protocol.clocks)
 
 
-def is_meant(place: Surroundings) -> bool:
+def is_meant(place: Context) -> bool:
     """Whether an undefined `now` means the clock, and not a name that is defined elsewhere."""
     elsewhere = "now" in place.scope.forgiven or "now" in place.scope.matched
     if are_declared(place):
@@ -60,7 +60,7 @@ def is_meant(place: Surroundings) -> bool:
     return not elsewhere and place.symbols.declarations.role_variable("now") is None
 
 
-def advice(place: Surroundings, name: str, node: str = "") -> str | None:
+def advice(place: Context, name: str, node: str = "") -> str | None:
     """Return how to read the clock, if an unknown name seems to; `node` is like `n.` or empty."""
     if name.lower() not in _OTHER_NAMES:
         return None
@@ -70,7 +70,7 @@ def advice(place: Surroundings, name: str, node: str = "") -> str | None:
 
 
 def now(
-    place: Surroundings, node: checked.Expression | None, name: tree.Name, span: Span
+    place: Context, node: checked.Expression | None, name: tree.Name, span: Span
 ) -> checked.Expression:
     """Return `n.now`; `node` is None for a bare `now` outside a role."""
     if not are_declared(place):
@@ -101,7 +101,7 @@ def now(
     return checked.Now(node, span)
 
 
-def deadline(place: Surroundings, call: tree.CallExpression) -> checked.Expression:
+def deadline(place: Context, call: tree.CallExpression) -> checked.Expression:
     """Return `deadline(n.timer(…))`; in a role, the node may be left out."""
     span = call.span
     if not are_declared(place):

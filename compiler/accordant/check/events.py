@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from accordant.check import checked, keywords, walk
-from accordant.check.failure import ERROR, agree, broken
+from accordant.check import checked, keyword_arguments, walk
+from accordant.check.context import Context
+from accordant.check.error_type import ERROR, agree, broken
 from accordant.check.mentions import mentions, nodes
 from accordant.check.mode import Mode
 from accordant.check.operators import failure_of_type
 from accordant.check.suggestions import listing
-from accordant.check.surroundings import Surroundings
 from accordant.check.types import RoleType, Type
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
@@ -19,7 +19,7 @@ Copies = tuple[tuple[checked.Binding, ...], checked.Sent, list[checked.Expressio
 """Variables that a pending copy binds, the pattern with them, and further conditions on them."""
 
 
-def sent(place: Surroundings, node: tree.SentExpression) -> checked.Expression:
+def sent(place: Context, node: tree.SentExpression) -> checked.Expression:
     """Return `sent M(…)`, `requested R(…)` or `output O(…)`."""
     if place.mode is not Mode.FORMULA:
         return place.error(
@@ -48,7 +48,7 @@ def sent(place: Surroundings, node: tree.SentExpression) -> checked.Expression:
 
 
 def event(
-    place: Surroundings,
+    place: Context,
     node: tree.SentExpression,
     subject: checked.Message | checked.Request | checked.Output,
 ) -> tuple[checked.Sent, tuple[checked.Binding, ...]]:
@@ -68,12 +68,12 @@ def for_some(bindings: tuple[checked.Binding, ...], body: checked.Expression) ->
 
 
 def _arguments(
-    place: Surroundings,
+    place: Context,
     node: tree.SentExpression,
     subject: checked.Message | checked.Request | checked.Output,
 ) -> tuple[checked.Expression | None, ...]:
     fields = tuple((f.name, f.type) for f in subject.fields)
-    arguments = keywords.in_order(place, subject.name, fields, node.arguments, node.span)
+    arguments = keyword_arguments.in_order(place, subject.name, fields, node.arguments, node.span)
     if arguments is None or len(arguments) != len(fields):
         if arguments is not None:
             place.wrong_count(subject.name, fields, len(arguments), node.span, subject.span)
@@ -87,7 +87,7 @@ def _arguments(
     )
 
 
-def _node(place: Surroundings, node: tree.Expression) -> checked.Expression:
+def _node(place: Context, node: tree.Expression) -> checked.Expression:
     value = place.infer(node)
     if isinstance(value.type, RoleType) or broken(value.type):
         return value
@@ -99,7 +99,7 @@ def _node(place: Surroundings, node: tree.Expression) -> checked.Expression:
 
 
 def _require_channel(
-    place: Surroundings,
+    place: Context,
     node: tree.SentExpression,
     message: checked.Message,
     sender: checked.Expression | None,
@@ -126,7 +126,7 @@ def _require_channel(
 
 
 def require_role(
-    place: Surroundings,
+    place: Context,
     node: tree.SentExpression,
     subject: checked.Request | checked.Output,
     at: checked.Expression | None,
@@ -144,7 +144,7 @@ def require_role(
     )
 
 
-def in_flight(place: Surroundings, node: tree.SentExpression) -> checked.Message | None:
+def in_flight(place: Context, node: tree.SentExpression) -> checked.Message | None:
     """Return the message of `pending M(…)`; None after an error."""
     if place.mode is not Mode.FORMULA:
         place.error(
@@ -169,7 +169,7 @@ def in_flight(place: Surroundings, node: tree.SentExpression) -> checked.Message
 
 
 def pattern(
-    place: Surroundings, node: tree.SentExpression, message: checked.Message
+    place: Context, node: tree.SentExpression, message: checked.Message
 ) -> tuple[checked.Sent, tuple[checked.Binding, ...]] | None:
     """Return the pattern of `pending M(…)` like `event`; None after an error."""
     mark = len(place.diagnostics.items)
@@ -177,7 +177,7 @@ def pattern(
     return None if len(place.diagnostics.items) > mark else found
 
 
-def copies(place: Surroundings, node: tree.SentExpression, *, binds: bool = True) -> Copies | None:
+def copies(place: Context, node: tree.SentExpression, *, binds: bool = True) -> Copies | None:
     """Return the copies that `pending M(x) to b` ranges over; None after an error.
 
     With `binds`, each new name that stands for a field or a node is bound in the present scope.
@@ -215,7 +215,7 @@ def copies(place: Surroundings, node: tree.SentExpression, *, binds: bool = True
     return tuple(bindings), copy, conditions
 
 
-def _refuse_nested(place: Surroundings, argument: tree.Expression) -> None:
+def _refuse_nested(place: Context, argument: tree.Expression) -> None:
     """Report new names inside an argument, as in `for pending M(Put(k, v))`."""
     if any(isinstance(part, tree.AnyBinder | tree.IsExpression) for part in nodes(argument)):
         return
@@ -228,12 +228,14 @@ def _refuse_nested(place: Surroundings, argument: tree.Expression) -> None:
 
 
 def _bind_new(
-    place: Surroundings, node: tree.SentExpression, message: checked.Message
+    place: Context, node: tree.SentExpression, message: checked.Message
 ) -> dict[int, Span]:
     """Bind the new names of a pattern; return where each is bound, by its number."""
     mark = len(place.diagnostics.items)
     fields = tuple((f.name, f.type) for f in message.fields)
-    arguments = keywords.in_order(place, message.name, fields, node.arguments, node.span) or ()
+    arguments = (
+        keyword_arguments.in_order(place, message.name, fields, node.arguments, node.span) or ()
+    )
     del place.diagnostics.items[mark:]  # reported with the pattern
     found: dict[int, Span] = {}
 

@@ -27,13 +27,13 @@ from accordant.check import (
     operations,
     operators,
     patterns,
-    spellings,
+    python_hints,
 )
+from accordant.check.context import Context, all_of
 from accordant.check.declarations import is_object, kind_of
-from accordant.check.failure import ERROR, agree, broken, failure
+from accordant.check.error_type import ERROR, agree, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.suggestions import NOTHING, suggest
-from accordant.check.surroundings import Surroundings, all_of
 from accordant.check.types import (
     BOOL,
     INT,
@@ -61,7 +61,7 @@ _EMPTY: Final[dict[type, str]] = {
 
 
 @dataclass(frozen=True, slots=True)
-class Expressions(Surroundings):
+class Expressions(Context):
     """Checks the expressions of one place: says which rule each kind of them goes by."""
 
     def infer(self, node: tree.Expression, hint: Type | None = None) -> checked.Expression:
@@ -530,7 +530,7 @@ class Expressions(Surroundings):
                     f"there is no function, record or definition `{name}`",
                     node.function.span,
                     builtins.advice(name)
-                    or spellings.FUNCTIONS.get(name)
+                    or python_hints.FUNCTIONS.get(name)
                     or suggest(name, known)
                     or clocks.advice(self, name)
                     or links.advice(name),

@@ -12,10 +12,10 @@ from functools import reduce
 from typing import Literal
 
 from accordant.check import bounds, checked, generators, undefined, walk
-from accordant.check.failure import ERROR, agree, broken, failure
+from accordant.check.context import Context
+from accordant.check.error_type import ERROR, agree, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.operators import ORDERS
-from accordant.check.surroundings import Surroundings
 from accordant.check.types import ListType, SetType, Type, has_order
 from accordant.diagnostics import Code, Diagnostics, Span
 from accordant.syntax import tree
@@ -23,7 +23,7 @@ from accordant.syntax import tree
 _Kind = Literal["min", "max"]
 
 
-def call(place: Surroundings, node: tree.CallExpression, hint: Type | None) -> checked.Expression:
+def call(place: Context, node: tree.CallExpression, hint: Type | None) -> checked.Expression:
     """Return `max(a, b, …)` or `max(s, key=…, default=…)`, and the same for `min`."""
     kind: _Kind = "min" if node.function.text == "min" else "max"
     first, *rest = node.arguments
@@ -52,7 +52,7 @@ def _keyword(node: tree.Expression) -> tuple[str, tree.Expression] | None:
 
 
 def _is_ordered(
-    place: Surroundings, kind: _Kind, value: checked.Expression, help_: str = ORDERS
+    place: Context, kind: _Kind, value: checked.Expression, help_: str = ORDERS
 ) -> bool:
     if not has_order(value.type) and not broken(value.type):
         message = f"`{kind}` needs values of an ordered type, and these are of type {value.type}"
@@ -61,7 +61,7 @@ def _is_ordered(
 
 
 def _of_set(
-    place: Surroundings,
+    place: Context,
     kind: _Kind,
     written: tree.Expression,
     named: dict[str, tree.Expression],
@@ -102,7 +102,7 @@ def _of_set(
     return checked.Best(type_ if ordered else ERROR, kind, set_, each, key, default, span)
 
 
-def not_in_code(place: Surroundings, span: Span) -> checked.Expression:
+def not_in_code(place: Context, span: Span) -> checked.Expression:
     """Report the greatest or least element of a set outside code."""
     return place.error(
         Code.CODE_IN_FORMULA,
@@ -112,7 +112,7 @@ def not_in_code(place: Surroundings, span: Span) -> checked.Expression:
     )
 
 
-def in_formula(place: Surroundings, value: checked.Expression, span: Span) -> checked.Expression:
+def in_formula(place: Context, value: checked.Expression, span: Span) -> checked.Expression:
     """Return the expansion of a call outside code, with `min` and `max` of sets as quantifiers."""
 
     def rule(node: object) -> object:

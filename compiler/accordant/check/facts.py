@@ -8,8 +8,8 @@ over quorums of a set, can also combine and compare sets and their sizes.
 from __future__ import annotations
 
 from accordant.check import arithmetic, checked, walk
+from accordant.check.error_type import broken
 from accordant.check.expressions import Expressions
-from accordant.check.failure import broken
 from accordant.check.mode import Mode
 from accordant.check.symbols import Symbols
 from accordant.check.types import (

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Literal, cast
 
 from accordant.check import checked, lists, undefined, walk
+from accordant.check.context import Context, all_of
+from accordant.check.error_type import ERROR, broken, failure
 from accordant.check.events import copies
 from accordant.check.events import sent as sent
-from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.operators import base_of, failure_of_type
-from accordant.check.surroundings import Surroundings, all_of
 from accordant.check.types import (
     BOOL,
     INT,
@@ -29,7 +29,7 @@ _Kind = Literal["forall", "exists"]
 _Level = tuple[tuple[checked.Binding, ...], checked.Expression | None]
 
 
-def quantifier(place: Surroundings, node: tree.Quantifier) -> checked.Expression:
+def quantifier(place: Context, node: tree.Quantifier) -> checked.Expression:
     """Return a quantifier; over whole types only in formulas, over a set also in code."""
     kind = cast("_Kind", node.kind)
     if place.mode is not Mode.FORMULA:
@@ -86,7 +86,7 @@ def _domain(guard: checked.Expression | None) -> tuple[checked.Expression, ...]:
     return (guard.base,) if isinstance(guard, checked.QuorumOf) else ()
 
 
-def _quorums(place: Surroundings, binder: tree.Binder, written: tree.Expression) -> list[_Level]:
+def _quorums(place: Context, binder: tree.Binder, written: tree.Expression) -> list[_Level]:
     """Bind `p, q: Majority of s`."""
     type_: Type = ERROR
     base = failure(written.span)
@@ -99,7 +99,7 @@ def _quorums(place: Surroundings, binder: tree.Binder, written: tree.Expression)
     return [((q,), checked.QuorumOf(checked.Local(q, q.span), base, binder.span)) for q in bound]
 
 
-def refuse_base(place: Surroundings, binder: tree.Binder, type_: Type) -> None:
+def refuse_base(place: Context, binder: tree.Binder, type_: Type) -> None:
     """Report `x: T of s` anywhere but for a quorum in a quantifier."""
     if binder.base is not None and not broken(type_):
         place.error(
@@ -110,7 +110,7 @@ def refuse_base(place: Surroundings, binder: tree.Binder, type_: Type) -> None:
         )
 
 
-def _pending(place: Surroundings, binder: tree.PendingBinder) -> _Level:
+def _pending(place: Context, binder: tree.PendingBinder) -> _Level:
     """Bind `for pending M(x)` in `any` or `all`."""
     found = copies(place, binder.event)
     if found is None:
@@ -119,7 +119,7 @@ def _pending(place: Surroundings, binder: tree.PendingBinder) -> _Level:
     return bindings, all_of((checked.Pending(event, binder.span), *conditions))
 
 
-def enumerated(place: Surroundings, binder: tree.SetBinder) -> checked.Range | None:
+def enumerated(place: Context, binder: tree.SetBinder) -> checked.Range | None:
     """Bind `(i, x) in enumerate(xs)`: `i` ranges over the indexes, and `x` stands for `xs[i]`."""
     match binder.pattern, binder.domain:
         case (
@@ -144,7 +144,7 @@ def enumerated(place: Surroundings, binder: tree.SetBinder) -> checked.Range | N
 
 
 def bind_each(
-    place: Surroundings, binder: tree.SetBinder, what: str = "a quantifier ranges over"
+    place: Context, binder: tree.SetBinder, what: str = "a quantifier ranges over"
 ) -> checked.Range:
     """Bind the names of `p in s` in the present scope; `what` begins the error for a wrong `s`."""
     if (found := enumerated(place, binder)) is not None:
@@ -155,7 +155,7 @@ def bind_each(
 
 
 def element_of(
-    place: Surroundings,
+    place: Context,
     set_: checked.Expression,
     node: tree.Expression,
     what: str = "a quantifier ranges over",
@@ -175,7 +175,7 @@ def element_of(
     return ERROR
 
 
-def _what_code_can_ask(place: Surroundings, kind: _Kind, type_: tree.TypeExpression) -> str:
+def _what_code_can_ask(place: Context, kind: _Kind, type_: tree.TypeExpression) -> str:
     name = type_.name.text if isinstance(type_, tree.NamedType) else ""
     declared = place.symbols.declarations.names.get(name)
     if isinstance(declared, tree.RoleDeclaration | tree.EnumDeclaration):
@@ -187,14 +187,14 @@ def _written(type_: tree.TypeExpression) -> str:
     return f"`{type_.name.text}`" if isinstance(type_, tree.NamedType) else "a type"
 
 
-def _bind(place: Surroundings, binder: tree.Binder, *, quorum: bool) -> tuple[checked.Binding, ...]:
+def _bind(place: Context, binder: tree.Binder, *, quorum: bool) -> tuple[checked.Binding, ...]:
     what = "a quantified variable" if quorum else "an element of a set"
     type_ = place.symbols.types.value(binder.type, what, quorum=quorum)
     refuse_base(place, binder, type_)
     return tuple(place.scope.bind(name, type_, place.diagnostics) for name in binder.names)
 
 
-def comprehension(place: Surroundings, node: tree.Comprehension) -> checked.Expression:
+def comprehension(place: Context, node: tree.Comprehension) -> checked.Expression:
     """Return `{x: T where e}` in a formula."""
     binders = [binder for binder in node.binders if isinstance(binder, tree.Binder)]
     with place.scope.nested():
@@ -206,7 +206,7 @@ def comprehension(place: Surroundings, node: tree.Comprehension) -> checked.Expr
 
 
 def call(
-    place: Surroundings, node: tree.CallExpression, declaration: tree.DefinitionDeclaration
+    place: Context, node: tree.CallExpression, declaration: tree.DefinitionDeclaration
 ) -> checked.Expression:
     """Return the use of a definition."""
     if place.mode is not Mode.FORMULA and declaration.history:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from accordant.check import checked, formulas, walk
-from accordant.check.failure import ERROR, broken, failure
+from accordant.check.context import Context
+from accordant.check.error_type import ERROR, broken, failure
 from accordant.check.mentions import mentions
 from accordant.check.mode import Mode
-from accordant.check.surroundings import Surroundings
 from accordant.check.types import (
     BOOL,
     BoolType,
@@ -27,7 +27,7 @@ from accordant.syntax import tree
 _Generated = tuple[tuple[checked.Range, ...], checked.Expression | None, checked.Expression]
 
 
-def ranges(place: Surroundings, binders: Sequence[tree.AnyBinder]) -> tuple[checked.Range, ...]:
+def ranges(place: Context, binders: Sequence[tree.AnyBinder]) -> tuple[checked.Range, ...]:
     """Bind the names of a generator in the present scope."""
     found: list[checked.Range] = []
     for binder in binders:
@@ -62,7 +62,7 @@ def ranges(place: Surroundings, binders: Sequence[tree.AnyBinder]) -> tuple[chec
     return tuple(found)
 
 
-def not_initial(place: Surroundings, span: Span) -> checked.Expression:
+def not_initial(place: Context, span: Span) -> checked.Expression:
     """Report a generator in an initial value."""
     return place.error(
         Code.BAD_INITIAL_VALUE,
@@ -73,7 +73,7 @@ def not_initial(place: Surroundings, span: Span) -> checked.Expression:
 
 
 def set_of(
-    place: Surroundings, generator: tree.Generator, span: Span, hint: Type | None
+    place: Context, generator: tree.Generator, span: Span, hint: Type | None
 ) -> checked.Expression:
     """Return `{e for x in s where c}`."""
     if place.mode is Mode.INITIAL:
@@ -84,7 +84,7 @@ def set_of(
 
 
 def list_of(
-    place: Surroundings, generator: tree.Generator, span: Span, hint: Type | None
+    place: Context, generator: tree.Generator, span: Span, hint: Type | None
 ) -> checked.Expression:
     """Return `[e for x in xs where c]`."""
     if place.mode is Mode.INITIAL:
@@ -112,7 +112,7 @@ def list_of(
     return checked.ListOf(ListType(element.type), each, where, element, span)
 
 
-def map_of(place: Surroundings, node: tree.MapBuilder, hint: Type | None) -> checked.Expression:
+def map_of(place: Context, node: tree.MapBuilder, hint: Type | None) -> checked.Expression:
     """Return `{k: e for k in s where c}`."""
     if place.mode is Mode.INITIAL:
         return not_initial(place, node.span)
@@ -147,19 +147,19 @@ def _is_whole(key: checked.Expression, each: checked.Range) -> bool:
     return key == checked.Local(each.binding, key.span)
 
 
-def _in_scope(place: Surroundings, generator: tree.Generator, hint: Type | None) -> _Generated:
+def _in_scope(place: Context, generator: tree.Generator, hint: Type | None) -> _Generated:
     bound = ranges(place, generator.binders)
     where = None if generator.condition is None else place.matching(generator.condition)
     return bound, where, place.infer(generator.element, hint)
 
 
-def _generated(place: Surroundings, generator: tree.Generator, hint: Type | None) -> _Generated:
+def _generated(place: Context, generator: tree.Generator, hint: Type | None) -> _Generated:
     """Return the ranges, the condition and the element of a generator."""
     with place.scope.nested():
         return _in_scope(place.asking(False), generator, hint)
 
 
-def comprehension(place: Surroundings, node: tree.Comprehension) -> checked.Expression:
+def comprehension(place: Context, node: tree.Comprehension) -> checked.Expression:
     """Return `{x in s where c}` or `{x: T where c}`; with several variables, a set of tuples."""
     if place.mode is Mode.FORMULA and all(isinstance(b, tree.Binder) for b in node.binders):
         return formulas.comprehension(place, node)

@@ -8,19 +8,19 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from accordant.check import checked
+from accordant.check.channels import handlers
 from accordant.check.choices import check_choices
+from accordant.check.context import all_of
+from accordant.check.error_type import ERROR
 from accordant.check.expressions import Expressions
 from accordant.check.extremes import check_extremes
-from accordant.check.failure import ERROR
 from accordant.check.loops import check_timers, resolve_loops
 from accordant.check.mentions import mentions
 from accordant.check.mode import Mode
 from accordant.check.neighbours import check_handler_counting
 from accordant.check.statements import Statements
 from accordant.check.suggestions import listing, snake_case
-from accordant.check.surroundings import all_of
 from accordant.check.symbols import Symbols
-from accordant.check.traffic import handlers
 from accordant.check.types import RoleType, Type
 from accordant.check.walk import all_statements
 from accordant.diagnostics import Code, Label, Span

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Literal, cast
 
 from accordant.check import checked
-from accordant.check.failure import broken, failure
-from accordant.check.surroundings import Surroundings
+from accordant.check.context import Context
+from accordant.check.error_type import broken, failure
 from accordant.check.types import INT
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
@@ -36,7 +36,7 @@ def negated(number: checked.Expression, node: tree.Expression) -> checked.Expres
     return checked.Arithmetic("-", checked.IntValue(0, node.span), number, node.span)
 
 
-def product(place: Surroundings, node: tree.BinaryExpression) -> checked.Expression:
+def product(place: Context, node: tree.BinaryExpression) -> checked.Expression:
     """Return `a * b`, `a // b` or `a % b`."""
     if node.operator == "*" and isinstance(node.left, tree.ListExpression):
         help_ = f"write `[{node.left.span.text[1:-1]} for _ in range({node.right.span.text})]`"
@@ -71,7 +71,7 @@ def added(
     return checked.Arithmetic("+" if operator.startswith("+") else "-", left, right, span)
 
 
-def total(place: Surroundings, name: tree.Name, node: tree.Expression) -> checked.Expression:
+def total(place: Context, name: tree.Name, node: tree.Expression) -> checked.Expression:
     """Return `total Role`."""
     role = place.symbols.types.role(name)
     return (

@@ -7,13 +7,13 @@ from typing import Final, cast
 from msgspec.structs import replace
 
 from accordant.check import checked, events, generators
-from accordant.check.failure import broken, failure
+from accordant.check.context import Context, all_of
+from accordant.check.error_type import broken, failure
 from accordant.check.operators import failure_of_type
-from accordant.check.surroundings import Surroundings, all_of
 from accordant.check.types import INT, RoleType
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.syntax.habits import IN_FLIGHT, IN_FLIGHT_WORDS
+from accordant.syntax.foreign_syntax import IN_FLIGHT, IN_FLIGHT_WORDS
 
 _ORDERS: Final = ("fifo", "at most once")
 
@@ -68,13 +68,13 @@ def advice(name: str) -> str | None:
 
 
 def _pattern(
-    place: Surroundings, node: tree.SentExpression
+    place: Context, node: tree.SentExpression
 ) -> tuple[checked.Sent, tuple[checked.Binding, ...]] | None:
     message = events.in_flight(place, node)
     return None if message is None else events.pattern(place, node, message)
 
 
-def pending(place: Surroundings, node: tree.SentExpression) -> checked.Expression:
+def pending(place: Context, node: tree.SentExpression) -> checked.Expression:
     """Return `pending M(…) from a to b`."""
     found = _pattern(place, node)
     if found is None:
@@ -82,7 +82,7 @@ def pending(place: Surroundings, node: tree.SentExpression) -> checked.Expressio
     return events.for_some(found[1], checked.Pending(found[0], node.span))
 
 
-def repeated(place: Surroundings, node: tree.SentExpression, span: Span) -> checked.Expression:
+def repeated(place: Context, node: tree.SentExpression, span: Span) -> checked.Expression:
     """Return `repeated(pending M(…))`."""
     found = _pattern(place, node)
     if found is None:
@@ -93,7 +93,7 @@ def repeated(place: Surroundings, node: tree.SentExpression, span: Span) -> chec
     return checked.Pending(found[0], span, twice=True)
 
 
-def count(place: Surroundings, node: tree.SentExpression, span: Span) -> checked.Expression:
+def count(place: Context, node: tree.SentExpression, span: Span) -> checked.Expression:
     """Return `size(pending M(…))`."""
     found = events.copies(place, node, binds=False)
     if found is None:
@@ -103,7 +103,7 @@ def count(place: Surroundings, node: tree.SentExpression, span: Span) -> checked
     return checked.PendingSum(bindings, event, condition, checked.IntValue(1, span), span)
 
 
-def summed(place: Surroundings, generator: tree.Generator, span: Span) -> checked.Expression:
+def summed(place: Context, generator: tree.Generator, span: Span) -> checked.Expression:
     """Return a `sum` with `for pending …`, as one sum inside another for each `for`."""
     binders = generator.binders
     plain = next(
@@ -140,7 +140,7 @@ def is_ordering(node: tree.BinaryExpression) -> bool:
     return _is_pending(node.left) or _is_pending(node.right)
 
 
-def ahead(place: Surroundings, node: tree.BinaryExpression) -> checked.Expression:
+def ahead(place: Context, node: tree.BinaryExpression) -> checked.Expression:
     """Return `pending A(…) before pending B(…)`; an end that one side leaves out is shared."""
     sides: list[checked.Sent] = []
     hidden: tuple[checked.Binding, ...] = ()

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from accordant.check import checked, integers, undefined
-from accordant.check.failure import ERROR, agree, broken, failure
-from accordant.check.surroundings import Surroundings
+from accordant.check.context import Context
+from accordant.check.error_type import ERROR, agree, broken, failure
 from accordant.check.types import INT, ListType, OrderedType, SetType, Type
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 
 
 def elements(
-    place: Surroundings, nodes: tuple[tree.Expression, ...], hint: Type | None
+    place: Context, nodes: tuple[tree.Expression, ...], hint: Type | None
 ) -> tuple[Type, tuple[checked.Expression, ...]]:
     """Return the common type and the values of the elements of a literal that has some."""
     values = place.alike(nodes, hint)
@@ -24,7 +24,7 @@ def elements(
 
 
 def as_list(
-    place: Surroundings, node: tree.Expression, what: str, hint: Type | None = None
+    place: Context, node: tree.Expression, what: str, hint: Type | None = None
 ) -> checked.Expression:
     """Return an expression that must be a list for the operation `what`."""
     value = place.infer(node, hint)
@@ -40,7 +40,7 @@ def as_list(
     )
 
 
-def _index(place: Surroundings, node: tree.Expression) -> checked.Expression:
+def _index(place: Context, node: tree.Expression) -> checked.Expression:
     value = place.infer(node, INT)
     if not isinstance(value.type, OrderedType):
         return value if agree(value.type, INT) else place.mismatch(node, value, INT)
@@ -53,7 +53,7 @@ def _index(place: Surroundings, node: tree.Expression) -> checked.Expression:
 
 
 def element(
-    place: Surroundings, node: tree.IndexExpression, list_: checked.Expression
+    place: Context, node: tree.IndexExpression, list_: checked.Expression
 ) -> checked.Expression:
     """Return `xs[i]`."""
     assert isinstance(list_.type, ListType)
@@ -68,9 +68,7 @@ def element(
     return checked.Element(list_.type.element, list_, index, node.span, from_end)
 
 
-def sliced(
-    place: Surroundings, node: tree.SliceExpression, hint: Type | None
-) -> checked.Expression:
+def sliced(place: Context, node: tree.SliceExpression, hint: Type | None) -> checked.Expression:
     """Return `xs[i:j]`."""
     list_ = as_list(place, node.subject, "a slice", hint if isinstance(hint, ListType) else None)
     start = None if node.start is None else _index(place, node.start)
@@ -81,7 +79,7 @@ def sliced(
 
 
 def joined(
-    place: Surroundings, node: tree.BinaryExpression, left: checked.Expression
+    place: Context, node: tree.BinaryExpression, left: checked.Expression
 ) -> checked.Expression:
     """Return `xs + ys`; report `xs - y`."""
     assert isinstance(left.type, ListType)
@@ -97,7 +95,7 @@ def joined(
 
 
 def appended(
-    place: Surroundings, list_: checked.Expression, node: tree.Expression, span: Span
+    place: Context, list_: checked.Expression, node: tree.Expression, span: Span
 ) -> checked.Expression:
     """Return the value after `xs += e`, where `e` is a list of the same type or one element."""
     type_ = list_.type
@@ -109,7 +107,7 @@ def appended(
     return checked.Concat(type_, list_, one, span)
 
 
-def is_prefix(place: Surroundings, node: tree.CallExpression) -> checked.Expression:
+def is_prefix(place: Context, node: tree.CallExpression) -> checked.Expression:
     """Return `is_prefix(xs, ys)`."""
     first, second = node.arguments
     if place.needs_context(first):
@@ -136,7 +134,7 @@ def as_prefix(comparison: checked.Compare) -> checked.Expression:
     return comparison
 
 
-def interval(place: Surroundings, node: tree.CallExpression) -> checked.Expression:
+def interval(place: Context, node: tree.CallExpression) -> checked.Expression:
     """Return `range(b)` or `range(a, b)`, of integers or of the values of a counter."""
     for argument in node.arguments:
         type_ = place.glance(argument).type

@@ -4,7 +4,7 @@ The order in which a set's elements come is not fixed, and in the model there is
 all. A body is sound if each of its writes either goes to an entry that belongs to the round
 (its keys contain every name of the loop's pattern) or is of a kind that the rounds share
 without conflict: all of them add to a set, or all remove from it. Integers that are only added
-to and subtracted from leave the loop as sums (`sums`).
+to and subtracted from leave the loop as sums (`loop_sums`).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import TypeAlias, assert_never
 
 from msgspec.structs import replace
 
-from accordant.check import checked, sums, walk
+from accordant.check import checked, loop_sums, walk
 from accordant.check.bindings import Scope
 from accordant.check.types import INT, ListType, RecordType, TupleType
 from accordant.diagnostics import Code, Diagnostics, Label, Span
@@ -55,7 +55,7 @@ def check_loops(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -
                 check_loops(block, diagnostics)
 
 
-def resolve_loops(body: sums.Block, scope: Scope, diagnostics: Diagnostics) -> sums.Block:
+def resolve_loops(body: loop_sums.Block, scope: Scope, diagnostics: Diagnostics) -> loop_sums.Block:
     """Check the loops of a block like `check_loops`; return it with their sums taken out."""
     found: list[checked.Statement] = []
     for statement in body:
@@ -67,9 +67,9 @@ def resolve_loops(body: sums.Block, scope: Scope, diagnostics: Diagnostics) -> s
             otherwise = resolve_loops(statement.otherwise, scope, diagnostics)
             found.append(replace(statement, branches=branches, otherwise=otherwise))
         elif isinstance(statement, checked.For) and (summed := _summed(statement)):
-            check_loops(sums.replaced((statement,), summed, _only_reading), diagnostics)
+            check_loops(loop_sums.replaced((statement,), summed, _only_reading), diagnostics)
             valid = not diagnostics.has_errors
-            found += sums.extracted(statement, summed, scope) if valid else (statement,)
+            found += loop_sums.extracted(statement, summed, scope) if valid else (statement,)
         else:
             check_loops((statement,), diagnostics)
             found.append(statement)
@@ -90,7 +90,7 @@ def _summed(loop: checked.For) -> list[checked.Variable]:
             inner = walk.all_statements(statement.body)
             others += [one.variable for one in inner if isinstance(one, checked.Assign)]
         elif isinstance(statement, checked.Assign):
-            change = sums.change(statement)
+            change = loop_sums.change(statement)
             # The keys of a ghost may be formulas, which code can't iterate over.
             if change is None or (statement.ghost and statement.keys):
                 others.append(statement.variable)
@@ -102,9 +102,9 @@ def _summed(loop: checked.For) -> list[checked.Variable]:
     return [variable for variable in added if variable not in others]
 
 
-def _only_reading(statement: checked.Assign) -> sums.Block:
+def _only_reading(statement: checked.Assign) -> loop_sums.Block:
     """Return a statement that reads what an addition does, other than its target."""
-    change = sums.change(statement)
+    change = loop_sums.change(statement)
     assert change is not None
     parts = (*statement.keys, change.right)
     value = checked.TupleValue(TupleType(tuple(p.type for p in parts)), parts, statement.span)
@@ -116,7 +116,7 @@ def _instead_of(statement: checked.Assign) -> str:
     name, type_ = statement.variable.name, statement.value.type
     if isinstance(type_, ListType):
         return "build the list once, with `[e for x in xs where c]`"
-    if type_ == INT and sums.change(statement) is None:
+    if type_ == INT and loop_sums.change(statement) is None:
         return "add to it with `+=`, or assign it once, outside the loop"
     if statement.keys and (isinstance(type_, RecordType) or (type_ == INT and statement.ghost)):
         return (
@@ -160,7 +160,7 @@ def _loop(loop: checked.For, diagnostics: Diagnostics) -> None:
         for expression in walk.own_expressions(statement):
             reads += _reads(expression)
     # The target of `x += e` is reported as a write.
-    shared = (sums.change(write.statement) for write in writes if not write.own)
+    shared = (loop_sums.change(write.statement) for write in writes if not write.own)
     targets = [change.left for change in shared if change is not None]
     reads = [(read, span) for read, span in reads if not any(read is one for one in targets)]
     repeats = any(  # a list may have an element twice, and two iterations then share an entry

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from accordant.check import checked, lists
-from accordant.check.failure import broken
+from accordant.check.context import Context
+from accordant.check.error_type import broken
 from accordant.check.integers import constant
-from accordant.check.surroundings import Surroundings
 from accordant.check.types import MapType, Type, has_default
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
 
 
-def literal(place: Surroundings, node: tree.MapExpression, hint: Type | None) -> checked.Expression:
+def literal(place: Context, node: tree.MapExpression, hint: Type | None) -> checked.Expression:
     """Return `{k: v, l: w}`; of two entries with one key, the last counts."""
     hints = (hint.key, hint.value) if isinstance(hint, MapType) else (None, None)
     key_type, keys = lists.elements(place, tuple(key for key, _ in node.entries), hints[0])
@@ -30,13 +30,13 @@ def variable_of(value: checked.Expression) -> checked.Variable | None:
     return value.variable if isinstance(value, checked.Read) else None
 
 
-def require_whole(place: Surroundings, value: checked.Expression) -> None:
+def require_whole(place: Context, value: checked.Expression) -> None:
     """Report it if an expression reads a map variable that can't be used as a whole."""
     if isinstance(value.type, MapType) and (variable := variable_of(value)) is not None:
         require_value(place, variable, value.span)
 
 
-def require_value(place: Surroundings, variable: checked.Variable, span: Span) -> None:
+def require_value(place: Context, variable: checked.Variable, span: Span) -> None:
     """Report a map variable whose entries do not all begin at the default of their type."""
     name, entry = variable.name, variable.type
     while isinstance(entry, MapType):

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Final
 
 from accordant.check import checked
-from accordant.check.failure import broken, failure
-from accordant.check.surroundings import Surroundings
+from accordant.check.context import Context
+from accordant.check.error_type import broken, failure
 from accordant.check.types import INT, OptionType, OrderedType, Type
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
@@ -19,7 +19,7 @@ LONGEST: Final = 16
 """Links of a chain. Each is a variable of the model, and needs a value in a finite instance."""
 
 
-def literal(place: Surroundings, number: int, type_: OrderedType, span: Span) -> checked.Expression:
+def literal(place: Context, number: int, type_: OrderedType, span: Span) -> checked.Expression:
     """Return a literal where a value of an ordered type is needed."""
     if number == 0 or (type_.counts and number > 0):
         return moved(place, checked.Zero(type_, span), number, span)
@@ -34,7 +34,7 @@ def literal(place: Surroundings, number: int, type_: OrderedType, span: Span) ->
 
 
 def moved(
-    place: Surroundings, value: checked.Expression, distance: int, span: Span
+    place: Context, value: checked.Expression, distance: int, span: Span
 ) -> checked.Expression:
     """Return a counter's value plus a constant. Subtraction stops at zero."""
     type_ = value.type
@@ -52,7 +52,7 @@ def moved(
 
 
 def no_sum(
-    place: Surroundings, node: tree.BinaryExpression, left: Type, right: Type
+    place: Context, node: tree.BinaryExpression, left: Type, right: Type
 ) -> checked.Expression:
     """Report a sum or difference that is not defined."""
     if broken(left) or broken(right):

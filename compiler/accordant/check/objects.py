@@ -12,13 +12,13 @@ from typing import Final, cast
 from msgspec.structs import replace
 
 from accordant.check import checked, walk
+from accordant.check.channels import handling, tellers
 from accordant.check.declarations import is_object, kind_of
+from accordant.check.error_type import agree
 from accordant.check.extremes import chooses
-from accordant.check.failure import agree
 from accordant.check.mentions import nodes
 from accordant.check.suggestions import listing, suggest_or_list
 from accordant.check.symbols import Symbols
-from accordant.check.traffic import handling, tellers
 from accordant.check.types import RoleType, has_collection
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from accordant.check import checked, events
+from accordant.check.context import Context
 from accordant.check.declarations import is_object
-from accordant.check.failure import ERROR, broken, failure
+from accordant.check.error_type import ERROR, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.suggestions import listing
-from accordant.check.surroundings import Surroundings
 from accordant.check.types import RoleType, Type
 from accordant.diagnostics import Code, Label
 from accordant.syntax import tree
 
 
-def object_named(place: Surroundings, node: tree.Expression) -> checked.Expression | None:
+def object_named(place: Context, node: tree.Expression) -> checked.Expression | None:
     """Return the object that stands before a dot, by name or as `self`; None if it is none."""
     if not isinstance(node, tree.NameExpression) or place.scope.find(node.name.text):
         return None
@@ -52,14 +52,14 @@ def _roles(claim: checked.Linearizable) -> list[RoleType]:
     return list(dict.fromkeys(role for request in claim.requests for role in request.roles))
 
 
-def _has_failed(place: Surroundings) -> bool:
+def _has_failed(place: Context) -> bool:
     """Whether a `linearizable` declaration has an error, from which others would follow."""
     properties = place.symbols.declarations.properties.values()
     return sum(p.kind == "linearizable" for p in properties) > len(place.symbols.claims)
 
 
 def linearize(
-    place: Surroundings, node: tree.Linearize, event: checked.Event | None
+    place: Context, node: tree.Linearize, event: checked.Event | None
 ) -> checked.Statement | None:
     """Return a mark; `event` is that of its handler."""
     claims = place.symbols.claims
@@ -99,7 +99,7 @@ def linearize(
 
 
 def _own(
-    place: Surroundings,
+    place: Context,
     node: tree.Linearize,
     handled: list[checked.Linearizable],
     event: checked.Event | None,
@@ -130,7 +130,7 @@ def _own(
 
 
 def _mark(
-    place: Surroundings,
+    place: Context,
     node: tree.Linearize,
     claims: list[checked.Linearizable],
     value: checked.Expression,
@@ -145,7 +145,7 @@ def _mark(
     return checked.Linearize(claims[0].name, value, node.span)
 
 
-def operation(place: Surroundings, node: tree.SentExpression) -> checked.Expression:
+def operation(place: Context, node: tree.SentExpression) -> checked.Expression:
     """Return `invoked R(…) at n` or `linearized O(…) at n`."""
     if place.mode is not Mode.FORMULA:
         return place.error(

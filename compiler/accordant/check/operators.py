@@ -16,10 +16,10 @@ from accordant.check import (
     temporal,
     undefined,
 )
-from accordant.check.failure import ERROR, agree, broken
+from accordant.check.context import Context
+from accordant.check.error_type import ERROR, agree, broken
 from accordant.check.mode import Mode
 from accordant.check.suggestions import NOTHING
-from accordant.check.surroundings import Surroundings
 from accordant.check.types import (
     BOOL,
     INT,
@@ -43,7 +43,7 @@ ORDERS = "only `int`, types declared `ordered` or `counter`, and tuples of these
 
 
 def operation(
-    place: Surroundings,
+    place: Context,
     node: tree.UnaryExpression | tree.BinaryExpression,
     hint: Type | None = None,
 ) -> checked.Expression:
@@ -82,7 +82,7 @@ def operation(
 
 
 def joint(
-    place: Surroundings, left: checked.Expression, node: tree.BinaryExpression
+    place: Context, left: checked.Expression, node: tree.BinaryExpression
 ) -> checked.Expression | None:
     """Report `votes includes Q of old and new`."""
     if not isinstance(left, checked.Includes) or left.base is None:
@@ -94,7 +94,7 @@ def joint(
     return place.error(Code.TYPE_MISMATCH, message, node.right.span, f"write `… and {second}`")
 
 
-def _comparison(place: Surroundings, node: tree.BinaryExpression) -> checked.Expression:
+def _comparison(place: Context, node: tree.BinaryExpression) -> checked.Expression:
     for state, other in ((node.right, node.left), (node.left, node.right)):
         if place.is_state(state):
             return _state_compared(place, node, state, other)
@@ -149,7 +149,7 @@ def _comparison(place: Surroundings, node: tree.BinaryExpression) -> checked.Exp
 
 
 def _state_compared(
-    place: Surroundings, node: tree.BinaryExpression, state: tree.Expression, other: tree.Expression
+    place: Context, node: tree.BinaryExpression, state: tree.Expression, other: tree.Expression
 ) -> checked.Expression:
     """Report `n.state = S`, or whatever else a state is compared with."""
     if isinstance(other, tree.FieldExpression) and broken(place.glance(other.subject).type):
@@ -161,14 +161,14 @@ def _state_compared(
     )
 
 
-def _is_no_value(place: Surroundings, state: tree.Expression) -> bool:
+def _is_no_value(place: Context, state: tree.Expression) -> bool:
     """Whether `state` or `n.state` is not known though `n` is."""
     if isinstance(state, tree.FieldExpression) and broken(place.glance(state.subject).type):
         return False
     return broken(place.glance(state).type)
 
 
-def _node_of(place: Surroundings, node: tree.Expression) -> str:
+def _node_of(place: Context, node: tree.Expression) -> str:
     """Return which node is meant by `n.state`, `state` or `n`."""
     subject = node.subject if isinstance(node, tree.FieldExpression) else node
     if isinstance(place.glance(subject).type, RoleType):
@@ -181,7 +181,7 @@ def failure_of_type(span: Span) -> checked.Expression:
     return checked.BoolValue(False, span)
 
 
-def _member(place: Surroundings, node: tree.BinaryExpression) -> checked.Expression:
+def _member(place: Context, node: tree.BinaryExpression) -> checked.Expression:
     literal = isinstance(node.right, tree.SetExpression | tree.ListExpression)
     if literal and place.needs_context(node.right) and not place.needs_context(node.left):
         kind = SetType if isinstance(node.right, tree.SetExpression) else ListType
@@ -209,7 +209,7 @@ def _member(place: Surroundings, node: tree.BinaryExpression) -> checked.Express
     return checked.Member(place.check(node.left, element), set_, node.span)
 
 
-def _includes(place: Surroundings, node: tree.BinaryExpression) -> checked.Expression:
+def _includes(place: Context, node: tree.BinaryExpression) -> checked.Expression:
     set_ = place.infer(node.left)
     if not isinstance(node.right, tree.NameExpression):
         return place.error(
@@ -244,7 +244,7 @@ def _includes(place: Surroundings, node: tree.BinaryExpression) -> checked.Expre
     return checked.Includes(set_, quorum, node.span, base=base)
 
 
-def base_of(place: Surroundings, node: tree.Expression, quorum: QuorumType) -> checked.Expression:
+def base_of(place: Context, node: tree.Expression, quorum: QuorumType) -> checked.Expression:
     """Return `s` in `Q of s`."""
     if not isinstance(quorum.of, RoleType):
         return place.error(
@@ -261,7 +261,7 @@ def base_of(place: Surroundings, node: tree.Expression, quorum: QuorumType) -> c
     return found if agree(found.type, wanted) else place.mismatch(node, found, wanted)
 
 
-def option(place: Surroundings, node: tree.Expression) -> checked.Expression:
+def option(place: Context, node: tree.Expression) -> checked.Expression:
     """Return an expression that must be an option."""
     value = place.infer(node)
     if isinstance(value.type, OptionType) or broken(value.type):
@@ -273,7 +273,7 @@ def option(place: Surroundings, node: tree.Expression) -> checked.Expression:
     )
 
 
-def test(place: Surroundings, node: tree.IsExpression) -> checked.Expression:
+def test(place: Context, node: tree.IsExpression) -> checked.Expression:
     """Return `e is p` or `n is State`; the names in `p` become aliases in the present scope."""
     match node.pattern:
         case tree.StateName(name=name):
@@ -292,7 +292,7 @@ def test(place: Surroundings, node: tree.IsExpression) -> checked.Expression:
             return patterns.test(place, place.infer(node.subject), pattern, node.span)
 
 
-def _in_state(place: Surroundings, node: tree.IsExpression, name: tree.Name) -> checked.Expression:
+def _in_state(place: Context, node: tree.IsExpression, name: tree.Name) -> checked.Expression:
     match node.subject:
         case (
             tree.NameExpression(name=tree.Name(text="state"))
@@ -358,7 +358,7 @@ def _in_state(place: Surroundings, node: tree.IsExpression, name: tree.Name) -> 
 
 
 def _in_phase(
-    place: Surroundings, node: tree.IsExpression, subject: checked.Expression, word: str
+    place: Context, node: tree.IsExpression, subject: checked.Expression, word: str
 ) -> checked.Expression:
     if place.mode is not Mode.FORMULA:
         return place.error(
@@ -376,7 +376,7 @@ def _in_phase(
 
 
 def _is_faulty(
-    place: Surroundings, node: tree.IsExpression, subject: checked.Expression, word: str
+    place: Context, node: tree.IsExpression, subject: checked.Expression, word: str
 ) -> checked.Expression:
     if place.mode is not Mode.FORMULA:
         return place.error(

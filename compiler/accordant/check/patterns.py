@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from accordant.check import bounds, checked, undefined, walk
-from accordant.check.failure import broken, failure
+from accordant.check.context import Context, all_of, names_case
+from accordant.check.error_type import broken, failure
 from accordant.check.mode import Mode
 from accordant.check.suggestions import LITERALS, count_of, suggest_or_list
-from accordant.check.surroundings import Surroundings, all_of, names_case
 from accordant.check.types import (
     BOOL,
     INT,
@@ -35,9 +35,7 @@ def case_named(union: UnionType, name: str) -> RecordType | None:
     return next((case for case in union.cases if case.name == name), None)
 
 
-def construct(
-    place: Surroundings, node: tree.CallExpression, union: UnionType
-) -> checked.Expression:
+def construct(place: Context, node: tree.CallExpression, union: UnionType) -> checked.Expression:
     """Return `Put(k, v)`."""
     case = case_named(union, node.function.text)
     assert case is not None
@@ -49,7 +47,7 @@ def construct(
 
 
 def test(
-    place: Surroundings, value: checked.Expression, pattern: tree.Pattern, span: Span
+    place: Context, value: checked.Expression, pattern: tree.Pattern, span: Span
 ) -> checked.Expression:
     """Return `value is pattern`."""
     tests = matched(place, value, pattern)
@@ -73,7 +71,7 @@ def is_none(option: checked.Expression, span: Span) -> checked.Expression:
 
 
 def matched(
-    place: Surroundings, value: checked.Expression, pattern: tree.Pattern
+    place: Context, value: checked.Expression, pattern: tree.Pattern
 ) -> list[checked.Expression]:
     """Return the conditions under which a value matches, and bind the names of the pattern."""
     type_, span = value.type, pattern.span
@@ -120,7 +118,7 @@ def _has_literal(type_: Type, literal: int) -> bool:
 
 
 def _equals(
-    place: Surroundings, value: checked.Expression, pattern: tree.LiteralPattern
+    place: Context, value: checked.Expression, pattern: tree.LiteralPattern
 ) -> checked.Expression:
     span, literal = pattern.span, pattern.value
     if isinstance(literal, bool):
@@ -149,16 +147,14 @@ def _parts(pattern: tree.Pattern) -> tuple[tree.Pattern, ...]:
     return pattern.parts if isinstance(pattern, tree.TuplePattern | tree.CasePattern) else ()
 
 
-def _failed(place: Surroundings, parts: Sequence[tree.Pattern]) -> list[checked.Expression]:
+def _failed(place: Context, parts: Sequence[tree.Pattern]) -> list[checked.Expression]:
     """Bind the names of patterns after an error, so that their uses report nothing more."""
     for part in parts:
         matched(place, failure(part.span), part)
     return []
 
 
-def _name(
-    place: Surroundings, value: checked.Expression, name: tree.Name
-) -> list[checked.Expression]:
+def _name(place: Context, value: checked.Expression, name: tree.Name) -> list[checked.Expression]:
     type_, text = value.type, name.text
     if isinstance(type_, EnumType | UnionType):  # for completion
         place.symbols.declarations.uses.unknown(name, _alternatives(type_))
@@ -200,7 +196,7 @@ def _alternatives(type_: EnumType | UnionType) -> Sequence[str]:
     return type_.members if isinstance(type_, EnumType) else [case.name for case in type_.cases]
 
 
-def unknown(place: Surroundings, name: tree.Name, type_: EnumType | UnionType) -> None:
+def unknown(place: Context, name: tree.Name, type_: EnumType | UnionType) -> None:
     """Report a name that is no member of an enum, or no case of a union."""
     noun = "value" if isinstance(type_, EnumType) else "case"
     known = _alternatives(type_)
@@ -214,7 +210,7 @@ def unknown(place: Surroundings, name: tree.Name, type_: EnumType | UnionType) -
 
 
 def _case(
-    place: Surroundings,
+    place: Context,
     value: checked.Expression,
     name: tree.Name,
     parts: tuple[tree.Pattern, ...] | None,
@@ -232,7 +228,7 @@ def _case(
 
 
 def _fields(
-    place: Surroundings, value: checked.Expression, parts: tuple[tree.Pattern, ...], span: Span
+    place: Context, value: checked.Expression, parts: tuple[tree.Pattern, ...], span: Span
 ) -> list[checked.Expression]:
     type_ = value.type
     fields: Sequence[tuple[str, Type]]

@@ -14,12 +14,13 @@ from msgspec.structs import replace
 
 from accordant.check import arithmetic, checked, clocks, links, objects
 from accordant.check.byzantine import check_speaks_of_correct_nodes, most_faulty, with_forgeries
+from accordant.check.channels import Traffic, handling, senders, tellers
 from accordant.check.constants import assumption
 from accordant.check.declarations import Declarations, gather
 from accordant.check.defaults import Defaults
+from accordant.check.error_type import ERROR, broken
 from accordant.check.expressions import Expressions
 from accordant.check.facts import fact
-from accordant.check.failure import ERROR, broken
 from accordant.check.finiteness import check_finiteness, uses_integers
 from accordant.check.fragments import among
 from accordant.check.handlers import role_handlers
@@ -30,12 +31,11 @@ from accordant.check.neighbours import check_formula_counting, check_initial_cou
 from accordant.check.resolve import Types
 from accordant.check.routines import Routines
 from accordant.check.scenarios import scenario
-from accordant.check.silent import report_silent
+from accordant.check.stalled_timers import report_stalled_timers
 from accordant.check.starvation import report_starvation
 from accordant.check.suggestions import listing
 from accordant.check.symbols import Symbols
 from accordant.check.temporal import check_handlers, check_history
-from accordant.check.traffic import Traffic, handling, senders, tellers
 from accordant.check.types import (
     BOOL,
     EnumType,
@@ -99,7 +99,7 @@ def survey(
         return None, final.declarations
     diagnostics.items.extend(final.symbols.warnings.values())
     report_unused(result, final.declarations, diagnostics)
-    report_silent(result, diagnostics)
+    report_stalled_timers(result, diagnostics)
     report_starvation(result, diagnostics)
     report_long_ranges(result, diagnostics)
     return result, final.declarations

@@ -10,7 +10,7 @@ from typing import assert_never
 
 from accordant.check import checked
 from accordant.check.declarations import Declarations, is_object, is_role, kind_of
-from accordant.check.failure import ERROR, broken
+from accordant.check.error_type import ERROR, broken
 from accordant.check.suggestions import suggest, suggest_or_list
 from accordant.check.types import (
     BOOL,

@@ -6,16 +6,16 @@ Each is checked once, when it is first needed. None may be recursive, since the 
 from __future__ import annotations
 
 from accordant.check import checked
+from accordant.check.channels import statements
 from accordant.check.declarations import Routine, routines_of
+from accordant.check.error_type import ERROR, broken
 from accordant.check.expressions import Expressions
-from accordant.check.failure import ERROR, broken
 from accordant.check.loops import resolve_loops
 from accordant.check.mentions import nodes
 from accordant.check.mode import Mode
 from accordant.check.resolve import mentions_quorum
 from accordant.check.statements import Statements
 from accordant.check.symbols import Symbols
-from accordant.check.traffic import statements
 from accordant.check.types import RoleType
 from accordant.diagnostics import Code, Diagnostic, Label, Span
 from accordant.syntax import tree

@@ -9,15 +9,15 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal, cast
 
-from accordant.check import checked, keywords
+from accordant.check import checked, keyword_arguments
+from accordant.check.channels import handlers
+from accordant.check.error_type import ERROR, broken, failure
 from accordant.check.expressions import Expressions
-from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.neighbours import check_formula_counting
 from accordant.check.patterns import case_named
 from accordant.check.suggestions import listing, suggest_or_list
 from accordant.check.symbols import Symbols
-from accordant.check.traffic import handlers
 from accordant.check.types import (
     BOOL,
     EnumType,
@@ -284,7 +284,7 @@ class _ScenarioCheck:
         if not written.arguments:
             return (None,) * len(event.fields)
         parameters = tuple((f.name, f.type) for f in event.fields)
-        arguments = keywords.in_order(
+        arguments = keyword_arguments.in_order(
             self.place, event.name, parameters, written.arguments, written.span, compares=False
         )
         if arguments is None:
@@ -305,7 +305,7 @@ class _ScenarioCheck:
             name = node.function
             made = case_named(type_, name.text) if isinstance(type_, UnionType) else type_
             if isinstance(made, RecordType) and made.name == name.text:
-                ordered = keywords.in_order(
+                ordered = keyword_arguments.in_order(
                     self.place, made.name, made.fields, node.arguments, node.span, compares=False
                 )
                 if ordered is None:

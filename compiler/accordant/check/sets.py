@@ -6,16 +6,14 @@ Behind the operator stands an element or another set, whose type tells them apar
 from __future__ import annotations
 
 from accordant.check import checked, integers, lists, numerals, undefined, walk
-from accordant.check.failure import ERROR, agree, broken, failure
-from accordant.check.surroundings import Surroundings, all_of
+from accordant.check.context import Context, all_of
+from accordant.check.error_type import ERROR, agree, broken, failure
 from accordant.check.types import INT, ListType, MapType, OrderedType, SetType, Type
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
 
 
-def changed(
-    place: Surroundings, node: tree.BinaryExpression, hint: Type | None
-) -> checked.Expression:
+def changed(place: Context, node: tree.BinaryExpression, hint: Type | None) -> checked.Expression:
     """Return `a + b` or `a - b`, of sets, lists, integers or a counter."""
     if isinstance(node.left, tree.SetExpression) and not isinstance(hint, SetType):
         hint = place.glance(node.right).type if place.needs_context(node.left) else None
@@ -36,7 +34,7 @@ def changed(
 
 
 def _of_numbers(
-    place: Surroundings, node: tree.BinaryExpression, left: checked.Expression
+    place: Context, node: tree.BinaryExpression, left: checked.Expression
 ) -> checked.Expression:
     """Return a sum or difference whose left operand is not a set."""
     right = place.infer(node.right, ERROR if broken(left.type) else INT)
@@ -57,7 +55,7 @@ def _of_numbers(
 
 
 def change_of(
-    place: Surroundings, operator: str, node: tree.Expression, type_: SetType
+    place: Context, operator: str, node: tree.Expression, type_: SetType
 ) -> tuple[checked.Change, checked.Expression] | None:
     """Return what `+` or `-` does to a set of this type with `node`; None after an error."""
     of_element: checked.Change = "add" if operator.startswith("+") else "remove"
@@ -83,7 +81,7 @@ def change_of(
 
 
 def included(
-    place: Surroundings,
+    place: Context,
     operator: str,
     left: checked.Expression,
     right: checked.Expression,
@@ -112,7 +110,7 @@ def included(
 
 
 def _no_set(
-    place: Surroundings, node: tree.BinaryExpression, left: Type, right: SetType
+    place: Context, node: tree.BinaryExpression, left: Type, right: SetType
 ) -> checked.Expression:
     """Report `e + s`."""
     if broken(left):

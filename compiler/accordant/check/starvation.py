@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from accordant.check import checked
-from accordant.check.silent import timeout_handlers
+from accordant.check.stalled_timers import timeout_handlers
 from accordant.check.types import RoleType, SetType
 from accordant.check.walk import all_statements, everything, inner_blocks, own_expressions
 from accordant.diagnostics import Code, Diagnostics

@@ -16,12 +16,12 @@ from accordant.check import (
     picks,
     walk,
 )
+from accordant.check.channels import statements
+from accordant.check.error_type import ERROR, broken, failure
 from accordant.check.expressions import Expressions
-from accordant.check.failure import ERROR, broken, failure
 from accordant.check.mentions import nodes
 from accordant.check.suggestions import suggest
 from accordant.check.symbols import Symbols
-from accordant.check.traffic import statements
 from accordant.check.types import (
     BOOL,
     EnumType,

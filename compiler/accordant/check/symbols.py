@@ -12,11 +12,11 @@ from itertools import count
 
 from accordant.check import checked
 from accordant.check.bindings import Scope
+from accordant.check.channels import Traffic
 from accordant.check.declarations import Declarations, Routine, kind_of
 from accordant.check.mode import Mode
 from accordant.check.resolve import Types
 from accordant.check.suggestions import suggest_or_list
-from accordant.check.traffic import Traffic
 from accordant.check.types import EnumType, RoleType
 from accordant.diagnostics import Code, Diagnostic, Diagnostics, Label, Severity, Span
 from accordant.syntax import tree

@@ -5,15 +5,15 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from accordant.check import checked, walk
-from accordant.check.failure import broken, failure
+from accordant.check.context import Context, all_of
+from accordant.check.error_type import broken, failure
 from accordant.check.mentions import names
-from accordant.check.surroundings import Surroundings, all_of
 from accordant.check.types import MapType, SetType, components
 from accordant.diagnostics import Code, Diagnostics, Span
 from accordant.syntax import tree
 
 
-def old(place: Surroundings, argument: tree.Expression, span: Span) -> checked.Expression:
+def old(place: Context, argument: tree.Expression, span: Span) -> checked.Expression:
     """Return an expression that reads the state before a step."""
     if place.symbols.earlier is not None:
         return place.symbols.earlier(place.scope, place.mode, argument)
@@ -78,9 +78,7 @@ def check_history(history: checked.Definition, diagnostics: Diagnostics) -> None
             break
 
 
-def recalled(
-    place: Surroundings, nodes: tuple[tree.Expression, ...], span: Span
-) -> checked.Expression:
+def recalled(place: Context, nodes: tuple[tree.Expression, ...], span: Span) -> checked.Expression:
     """Return `repeated(a)` for one event, and `a before b` for two."""
     events = [_event(place, node, len(nodes) == 1) for node in nodes]
     known = tuple(event for event in events if event is not None)
@@ -89,7 +87,7 @@ def recalled(
     return all_of((*known, checked.Recalled(known, span)))
 
 
-def _event(place: Surroundings, node: tree.Expression, counted: bool) -> checked.Sent | None:
+def _event(place: Context, node: tree.Expression, counted: bool) -> checked.Sent | None:
     word = "`repeated`" if counted else "`before`"
     if not isinstance(node, tree.SentExpression):
         message = f"{word} takes events, not other formulas"

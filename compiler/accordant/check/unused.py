@@ -6,9 +6,9 @@ from collections import Counter
 from collections.abc import Container
 
 from accordant.check import checked
+from accordant.check.channels import handlers, statements_of
 from accordant.check.declarations import Declarations, is_role, routines_of
 from accordant.check.mentions import mentions
-from accordant.check.traffic import handlers, statements_of
 from accordant.diagnostics import Code, Diagnostics
 from accordant.syntax import tree
 

@@ -10,8 +10,8 @@ from lsprotocol import types
 
 from accordant.check.builtins import BUILTINS
 from accordant.editor.analysis import Analysis
+from accordant.editor.capabilities import TOKENS
 from accordant.editor.entities import Kind
-from accordant.editor.offer import TOKENS
 from accordant.syntax.words import WORD_TYPES
 
 _Type = types.SemanticTokenTypes

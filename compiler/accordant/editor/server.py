@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from lsprotocol import types
 from pygls.lsp.server import LanguageServer
 
-from accordant.editor.offer import CANCEL, LEGEND, REPORT, SHOW, VERIFY
+from accordant.editor.capabilities import CANCEL, LEGEND, REPORT, SHOW, VERIFY
 from accordant.version import VERSION
 
 if TYPE_CHECKING:

@@ -21,9 +21,9 @@ from pygls.uris import from_fs_path, to_fs_path
 from accordant.check.imports import imported
 from accordant.diagnostics import Code, Diagnostic, Severity, Source
 from accordant.editor import highlighting, names
+from accordant.editor.capabilities import CANCEL, REPORT, SHOW, VERIFY
 from accordant.editor.completion import complete
 from accordant.editor.documents import Analyst, Document
-from accordant.editor.offer import CANCEL, REPORT, SHOW, VERIFY
 from accordant.editor.outline import outline
 from accordant.editor.text import UTF_16, Shift, Text
 from accordant.editor.verdicts import Data, claims, verdicts, whole

@@ -10,8 +10,8 @@ from __future__ import annotations
 from accordant.check import checked
 from accordant.emit.expressions import Code
 from accordant.emit.frame import Frame
+from accordant.emit.precedence import Strength
 from accordant.emit.simplify import asks, conjuncts
-from accordant.emit.strength import Strength
 from accordant.emit.text import literal
 from accordant.emit.traits import is_simple
 

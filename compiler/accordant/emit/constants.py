@@ -17,8 +17,8 @@ from accordant.check import checked
 from accordant.check.types import BoolType, RecordType, RoleType, Type
 from accordant.check.walk import everything, expanded, parts, rewritten
 from accordant.emit.expressions import Code, Expressions, Generator, ranges
+from accordant.emit.precedence import Strength
 from accordant.emit.scopes import Names
-from accordant.emit.strength import Strength
 from accordant.emit.text import comment, docstring, literal, source_line
 from accordant.emit.wrap import wrap
 

@@ -27,9 +27,9 @@ from accordant.check.types import (
 )
 from accordant.check.walk import rewritten
 from accordant.emit import types
+from accordant.emit.precedence import Strength
 from accordant.emit.scopes import Names
 from accordant.emit.sets import in_order
-from accordant.emit.strength import Strength
 from accordant.emit.traits import is_constant, is_simple, is_total, needs_cluster, needs_now
 from accordant.emit.values import frozen
 

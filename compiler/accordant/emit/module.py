@@ -23,7 +23,6 @@ from accordant.check.types import (
 from accordant.diagnostics import Span
 from accordant.emit import driver, lists, shared, types, upgrades, values
 from accordant.emit.assumptions import assumptions
-from accordant.emit.claims import assuming, claims, proof_text
 from accordant.emit.constants import broken_assumptions
 from accordant.emit.effects import durability, given_up
 from accordant.emit.expressions import Expressions
@@ -34,6 +33,7 @@ from accordant.emit.lint import compares_again, unconventional
 from accordant.emit.opaque import HELPER as OPAQUE_HELPER
 from accordant.emit.opaque import check_opaques
 from accordant.emit.prelude import PRELUDE
+from accordant.emit.proof_header import assuming, claims, proof_text
 from accordant.emit.roles import RoleWriter
 from accordant.emit.routines import functions
 from accordant.emit.scopes import build_names

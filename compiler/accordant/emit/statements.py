@@ -27,6 +27,7 @@ from accordant.emit.expressions import Code, Expressions
 from accordant.emit.frame import Lines
 from accordant.emit.lists import holds_lists
 from accordant.emit.names import Scope
+from accordant.emit.precedence import Strength
 from accordant.emit.sets import holds_sets, in_order
 from accordant.emit.simplify import (
     Statements,
@@ -37,7 +38,6 @@ from accordant.emit.simplify import (
     locals_in,
     walk,
 )
-from accordant.emit.strength import Strength
 from accordant.emit.text import literal
 from accordant.emit.traits import is_simple, needs_now
 from accordant.emit.values import thawed

@@ -1,6 +1,6 @@
 """Statements of Python on as many lines as they need, laid out as `ruff format` lays them out.
 
-The rest of this room writes each statement on one line. What is too long comes here, is read
+The rest of this package writes each statement on one line. What is too long comes here, is read
 with `ast`, and is printed again with breaks where the formatter would put them: inside
 brackets, or before operators inside parentheses added for the purpose. Only the forms that
 generated code uses are known (docs/generated-code.md lists them).
@@ -31,7 +31,7 @@ from accordant.emit.document import (
     join,
     render,
 )
-from accordant.emit.strength import COMPARISONS, OPERATORS, Strength, strength
+from accordant.emit.precedence import COMPARISONS, OPERATORS, Strength, strength
 from accordant.emit.text import WIDTH, width
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from accordant.check import checked, types
 from accordant.lower.context import Context
-from accordant.lower.recall import earlier
+from accordant.lower.temporal_symbols import earlier
 from accordant.lower.values import Columns, Names, OptionValue, all_equal
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.forms import rename

@@ -12,7 +12,7 @@ from typing import Final, assert_never
 from accordant.check import checked, types, walk
 from accordant.diagnostics import Span
 from accordant.lower import values
-from accordant.lower.descriptions import described
+from accordant.lower.option_contents import described
 from accordant.lower.packing import Packer, unpack
 from accordant.lower.storage import Storage, set_member
 from accordant.lower.values import (

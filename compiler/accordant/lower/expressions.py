@@ -21,11 +21,11 @@ from accordant.lower.counters import Distances
 from accordant.lower.data import Data, is_case, lower_data
 from accordant.lower.histories import Recorded as Recorded
 from accordant.lower.histories import recorded as recorded
-from accordant.lower.links_formulas import lower_pending
 from accordant.lower.membership import without_sizes
-from accordant.lower.recall import earlier, history_relation, recalled
+from accordant.lower.pending import lower_pending
 from accordant.lower.shapes import has_set_sort
 from accordant.lower.storage import Storage, faulty_symbol, parameter_symbol, relative_sort
+from accordant.lower.temporal_symbols import earlier, history_relation, recalled
 from accordant.lower.values import (
     Columns,
     MapValue,

@@ -24,10 +24,10 @@ from accordant.check import checked
 from accordant.diagnostics import Code, Diagnostic, Span, SpecError
 from accordant.lower.axioms import order_axioms
 from accordant.lower.expressions import Scope
-from accordant.lower.links_formulas import receiver_sort
-from accordant.lower.links_sends import Send, Sends
-from accordant.lower.recall import earlier
+from accordant.lower.pending import receiver_sort
+from accordant.lower.sends import Send, Sends
 from accordant.lower.storage import Storage
+from accordant.lower.temporal_symbols import earlier
 from accordant.model.forms import Names, rebuild, rename, transform
 from accordant.model.layout import Leaf
 from accordant.model.links import LinkLayout, Pending
@@ -387,7 +387,7 @@ def _expanded(
     names: Names,
     views: Callable[[int], View],
 ) -> _Node:
-    """Return a part of the model without the placeholders of `links_formulas`."""
+    """Return a part of the model without the placeholders of `pending`."""
     scope = Scope(storage, names)
 
     def old(pending: Pending, row: Row) -> Term:

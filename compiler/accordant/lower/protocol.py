@@ -29,7 +29,6 @@ from accordant.lower.axioms import sort_axioms
 from accordant.lower.clock_terms import firing
 from accordant.lower.clocks import with_clocks
 from accordant.lower.defaults import initial_value
-from accordant.lower.descriptions import eliminated
 from accordant.lower.events import bind_fields
 from accordant.lower.expressions import Scope, recorded
 from accordant.lower.forgeries import forgeries
@@ -40,13 +39,14 @@ from accordant.lower.marks import with_marks
 from accordant.lower.membership import without_unused_sorts
 from accordant.lower.objects import with_objects
 from accordant.lower.obligations import raising_actions
+from accordant.lower.option_contents import eliminated
 from accordant.lower.parameters import parameter_axioms
-from accordant.lower.recall import history_relation
 from accordant.lower.scenarios import lower_scenario
 from accordant.lower.sharing import NeedsSharing
 from accordant.lower.skips import skip_actions
 from accordant.lower.storage import Storage, build_storage, relative_quorums
 from accordant.lower.temporal import with_histories
+from accordant.lower.temporal_symbols import history_relation
 from accordant.lower.thresholds import (
     lower_condition,
     lower_fact,

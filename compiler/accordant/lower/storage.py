@@ -141,7 +141,7 @@ def _column_names(name: str, shape: Flat) -> Iterator[str]:
 
 @dataclass(frozen=True, slots=True)
 class Placeholder:
-    """A `pending` in a formula: see `links_formulas`.
+    """A `pending` in a formula: see `pending.py`.
 
     In a handler, it stands after the first `records` additions to the histories of messages.
     """
@@ -170,7 +170,7 @@ class Storage:
     present state of a role is its variable `state`, its phase `phase`: neither can clash,
     since both are reserved words of the language. `histories` only hold what can be sent or
     is spoken of. Lowering may need more `sorts`, which `shapes` then has. `earlier` and
-    `recalled` collect the symbols of `recall`.
+    `recalled` collect the symbols of `temporal_symbols`.
     """
 
     sorts: tuple[DeclaredSort, ...]

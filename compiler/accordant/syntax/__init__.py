@@ -1,4 +1,4 @@
-"""Text to syntax tree: the only room that knows the grammar and Lark."""
+"""Text to syntax tree: the only package that knows the grammar and Lark."""
 
 from accordant.syntax.digest import digest
 from accordant.syntax.parser import load, parse

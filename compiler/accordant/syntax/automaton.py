@@ -1,7 +1,7 @@
 """The parser's automaton without its values: which tokens can come next, tried without trace.
 
 A stack is a list of states. Nothing is built, so a stack is cheap to copy and any number of
-readings of a line can be tried before one is chosen (`mend.py`). The table is Lark's own.
+readings of a line can be tried before one is chosen (`recovery.py`). The table is Lark's own.
 """
 
 from __future__ import annotations

@@ -16,8 +16,8 @@ the places of the tokens. A *logical line* ends where a token begins a new physi
 Each new token has the place of the end of the token before it and no width, so that the spans
 which Lark computes for the tree never reach into white space.
 
-Mistakes are tokens too (`Problem`), to be reported by `problems.py`: a postlex has no other way to
-speak, and a mistake in the middle of a stream has a place there.
+Errors are tokens too (`Problem`), which `token_errors.py` reports: a postlex has no other output,
+and a token keeps the error's position in the stream.
 """
 
 from __future__ import annotations

@@ -21,9 +21,9 @@ from accordant.syntax import tree
 from accordant.syntax.automaton import END, Automaton
 from accordant.syntax.builder import build, span_at
 from accordant.syntax.indentation import Problem
-from accordant.syntax.problems import span_of
+from accordant.syntax.parser_cache import load_parser, table_directories
 from accordant.syntax.recovery import keywords_at, mend
-from accordant.syntax.table import load_parser, table_directories
+from accordant.syntax.token_errors import span_of
 from accordant.syntax.words import DECLARATION_WORDS, nearest
 
 _SPACE: Final = re.compile(f"[{SPACES}]")

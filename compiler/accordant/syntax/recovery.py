@@ -20,8 +20,8 @@ from accordant.diagnostics import Diagnostic, Diagnostics, Source
 from accordant.syntax import repairs
 from accordant.syntax.automaton import END, Automaton, Stack
 from accordant.syntax.indentation import DEDENT, INDENT, NEWLINE
-from accordant.syntax.problems import report_problems
 from accordant.syntax.repairs import Place, Repair
+from accordant.syntax.token_errors import report_problems
 from accordant.syntax.words import (
     WORD_TYPES,
     assigns_keyword,

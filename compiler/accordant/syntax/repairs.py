@@ -1,6 +1,6 @@
 """Repairs: what a mistake probably was, with its diagnostic and the change that puts it right.
 
-`proposed` yields candidates, most telling first; `mend.py` takes the first that works. A
+`proposed` yields candidates, most telling first; `recovery.py` takes the first that works. A
 repair that does not help costs nothing, so what each function asks is only whether the
 mistake has the look of the one it knows.
 """
@@ -14,10 +14,10 @@ from lark import Token
 
 from accordant.diagnostics import Code, Diagnostic, Source, Span
 from accordant.syntax.automaton import END, Automaton, Stack
-from accordant.syntax.describe import expected, found, word_of
-from accordant.syntax.habits import advice
+from accordant.syntax.foreign_syntax import advice
 from accordant.syntax.indentation import CLOSING, DEDENT, INDENT, NEWLINE
-from accordant.syntax.problems import DELAYS, span_of
+from accordant.syntax.token_errors import DELAYS, span_of
+from accordant.syntax.token_names import expected, found, word_of
 from accordant.syntax.words import (
     DECLARATION_WORDS,
     FOREIGN_DECLARATIONS,

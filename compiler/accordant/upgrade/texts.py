@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from accordant.check import checked, types, walk
 from accordant.check.bindings import Scope
+from accordant.check.error_type import ERROR
 from accordant.check.expressions import Expressions
 from accordant.check.extremes import check_extremes
-from accordant.check.failure import ERROR
 from accordant.check.imports import resolve
 from accordant.check.loops import resolve_loops
 from accordant.check.mode import Mode

@@ -2,7 +2,7 @@
 
 `before leads to after` fails if an execution comes to a state with `before`, and from there on
 never to one with `after`, though it goes on for ever and is fair. In a finite instance it then
-comes to a loop (see `loops`) in which nothing that it has to be fair to (see `fairness`) is left
+comes to a loop (`fair_cycles`) in which nothing that it has to be fair to (see `fairness`) is left
 out. So all reachable states are visited, with the steps between them; those are taken that can be
 reached from where something is due, through states where it has not come about; and a fair loop is
 looked for among them. Crashes may lead there, but end: no loop has one.

@@ -16,7 +16,7 @@ Of several handlers that accept an event only the first takes it, as in the gene
 visited, those that were not may each still lead to F. "Holds" is said of instances whose states
 were all visited, and of nothing else. An ordered sort has no greatest value, but in an instance it
 has: so a state counts as stuck only if it stays so with further values above all others, however
-many (see `room`). If that is not known, neither is the verdict. Nor is a state stuck from which a
+many (see `Room`). If that is not known, neither is the verdict. Nor is a state stuck from which a
 step leaves the instance's ranges, or which other integers, lists or maps as inputs might help.
 
 A property that holds is checked again with lost messages (see `loss`). That can only add a warning.

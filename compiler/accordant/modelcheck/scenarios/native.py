@@ -1,7 +1,7 @@
 """The execution of a scenario, looked for by the native engine.
 
 All states are visited, level by level, so what is found is a shortest execution. Where these are
-too many, a second visit takes turns with the first. Its levels are kept narrow (see `sweep`), so it
+too many, a second visit takes turns with the first. Its levels are kept narrow (see `Sweep`), so it
 comes to where the first never would; what it finds may be longer than it has to be. Nothing is
 believed before the evaluator has taken the same steps, line by line.
 """

@@ -4,10 +4,10 @@ The instance is small and known: the nodes that take part, and the values that a
 evaluator itself takes the steps (see `stages`). An open stretch is searched breadth first: all
 stages that `n` open steps lead to, and all that given steps lead to from there, come before any
 with `n + 1`. So the first execution found has the fewest steps. Most are found in milliseconds;
-what takes longer than a second is left to the native engine (see `scenario_visit`).
+what takes longer than a second is left to the native engine (see `native`).
 
 An execution that is said not to be there was looked for everywhere. If it may only lack ordered
-values (see `room`), it is looked for again where there are more of them; what is open even then is
+values (see `Room`), it is looked for again where there are more of them; what is open even then is
 not known.
 """
 

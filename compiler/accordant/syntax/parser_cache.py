@@ -1,7 +1,7 @@
 """Lark's parser for the grammar, and the file that its table is kept in.
 
 Computing the LALR table takes longer than all else that happens to a small spec before the proof.
-So it is kept where Python keeps the bytecode of this room, under the same conditions: written if
+So it is kept where Python keeps this package's bytecode, under the same conditions: written if
 that directory can be written to, believed because whoever can write there can change the
 program as well, and of no consequence if it is missing or spoilt. Where Python keeps no bytecode
 (it is told not to, or the program is installed for all and belongs to another user), the

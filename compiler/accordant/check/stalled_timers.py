@@ -1,9 +1,8 @@
-"""Warnings about timers that never run, though something arms them.
+"""Warnings about timers that something arms, but that never fire.
 
-Two ways lead there. What would arm a timer can itself only happen once the timer has run out, by
-way of other timers and messages or not. Or a crash stops the timer of a node that has still to do
-what it is for, and nothing arms it again. Neither breaks a property: nothing happens, and a proof
-speaks of what does.
+Either every handler that arms a timer depends, through timers and messages, on that timer firing.
+Or a crash disarms a timer that the node still needs, and nothing arms it again. Neither violates a
+safety property, so a proof does not show them.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from accordant.check.walk import all_statements, everything
 from accordant.diagnostics import Code, Diagnostics
 
 
-def report_silent(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
+def report_stalled_timers(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
     """Warn of timers that nothing can start, and of those that a crash ends for good."""
     possible = _possible(protocol)
     for role in protocol.roles:

@@ -1,8 +1,7 @@
-"""Mistakes in single tokens: found by the lexer and the layout, reported here.
+"""Errors in single tokens, which the lexer and the indentation pass find.
 
-Each is put right as far as its meaning can be guessed, so that the line can still be parsed. A
-line with such a mistake is *broken*: what else seems wrong with it may follow from the guess, and
-is not reported.
+Each is repaired if its meaning can be guessed, so that the line can still be parsed. The line is
+then *broken*: further errors in it may follow from the guess, and are not reported.
 """
 
 from __future__ import annotations
@@ -14,9 +13,9 @@ from typing import assert_never
 from lark import Token
 
 from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
-from accordant.syntax.describe import word_of
-from accordant.syntax.habits import DRIFT, DURATIONS, IMPORTS, for_bar
+from accordant.syntax.foreign_syntax import DRIFT, DURATIONS, IMPORTS, for_bar
 from accordant.syntax.indentation import DEDENT, INDENT, NEWLINE, Problem
+from accordant.syntax.token_names import word_of
 from accordant.syntax.words import CONDITION_TYPES, DECLARATION_WORDS, FUNCTIONS, can_be_name
 
 # Foreign operator: the token type it probably stands for (None: nothing), and what to write.

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from accordant.check import access, checked, clocks
+from accordant.check.error_type import ERROR, broken
 from accordant.check.expressions import Expressions
-from accordant.check.failure import ERROR, broken
 from accordant.check.suggestions import suggest
 from accordant.check.types import MapType, RoleType, Type
 from accordant.diagnostics import Code, Label

@@ -23,7 +23,7 @@ _LEFT_OUT = Span(Source("", ""), 1, 1, 1, 1)
 
 
 class _Place(Protocol):
-    """The part of `Surroundings` that is needed here."""
+    """The part of `Context` that is needed here."""
 
     @property
     def symbols(self) -> Symbols: ...

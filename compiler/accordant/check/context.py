@@ -1,8 +1,7 @@
-"""What an expression is checked against: what is known where it stands, and what may stand there.
+"""The context in which an expression is checked: the names in scope, and what is allowed there.
 
-The rules for each kind of expression are functions in modules of their own, which are given these
-surroundings. They come back to `infer` for the parts of an expression, and need not know how it
-finds out which of them a part belongs to.
+The rules for each kind of expression are functions in their own modules. They take a `Context`, and
+call its `infer` for subexpressions; `expressions.py` implements that dispatch.
 """
 
 from __future__ import annotations
@@ -13,9 +12,9 @@ from dataclasses import dataclass, replace
 from functools import reduce
 from typing import Self, assert_never
 
-from accordant.check import checked, keywords, walk
+from accordant.check import checked, keyword_arguments, walk
 from accordant.check.bindings import Scope
-from accordant.check.failure import ERROR, agree, broken, failure
+from accordant.check.error_type import ERROR, agree, broken, failure
 from accordant.check.mode import Mode
 from accordant.check.suggestions import LITERALS, count_of, snake_case
 from accordant.check.symbols import Symbols
@@ -38,7 +37,7 @@ from accordant.syntax import tree
 
 
 @dataclass(frozen=True, slots=True)
-class Surroundings(ABC):
+class Context(ABC):
     """One place of a spec: in a handler of `role`, or (None) in a property.
 
     `asks`: a question to the application may stand here. `sides`: the operands of the comparison
@@ -405,9 +404,11 @@ class Surroundings(ABC):
     ) -> tuple[checked.Expression, ...]:
         """Return the arguments for `parameters`; report it if there are too few or many.
 
-        `compares`: see `keywords.in_order`.
+        `compares`: see `keyword_arguments.in_order`.
         """
-        ordered = keywords.in_order(self, name, parameters, arguments, span, compares=compares)
+        ordered = keyword_arguments.in_order(
+            self, name, parameters, arguments, span, compares=compares
+        )
         if ordered is None:
             return tuple(failure(span) for _ in parameters)
         arguments = ordered
@@ -418,7 +419,7 @@ class Surroundings(ABC):
             return tuple(failure(span) for _ in parameters)
         found = []
         for argument, (field, type_) in zip(arguments, parameters, strict=True):
-            if not keywords.is_left_out(argument):
+            if not keyword_arguments.is_left_out(argument):
                 found.append(self.check(argument, type_))
                 continue
             fields = self.symbols.declarations.defaulted(name, [p for p, _ in parameters])

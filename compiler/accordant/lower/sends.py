@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from accordant.lower import values
 from accordant.lower.assignments import Loop
 from accordant.lower.histories import new_rows
-from accordant.lower.links_formulas import receiver_sort
+from accordant.lower.pending import receiver_sort
 from accordant.lower.storage import Storage
 from accordant.lower.values import Columns, Names, OptionValue, Parts, Scalar, SetValue
 from accordant.model.forms import rename

@@ -1,4 +1,4 @@
-"""Habits of other languages: words where this one has others, and what to write instead."""
+"""Hints for syntax errors that come from other languages: what to write instead."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tokens in the language's own words, for "expected …, found …"."""
+"""The names of tokens in messages of the form "expected …, found …"."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from accordant.check import checked, walk
 from accordant.check.bindings import Scope
-from accordant.check.surroundings import all_of
+from accordant.check.context import all_of
 from accordant.check.types import ListType, RecordType, SetType, TupleType
 
 Block: TypeAlias = tuple[checked.Statement, ...]

@@ -1,8 +1,7 @@
-"""The type and the expression that stand where a mistake was found.
+"""The type and the expression that stand in for erroneous code.
 
-They let checking go on without follow-up mistakes: the error type agrees with every type. It
-is not one of the language's types, and no tree that holds it leaves this room, because `check`
-returns no tree once it has reported an error.
+The error type agrees with every type, which prevents follow-up errors. It never leaves this
+package, because `check` returns no tree once it has reported an error.
 """
 
 from __future__ import annotations

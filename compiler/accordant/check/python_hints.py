@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from accordant.check.keywords import as_keyword
+from accordant.check.keyword_arguments import as_keyword
 from accordant.check.types import ListType, MapType, RecordType, SetType, Type
 from accordant.syntax import tree
 
