@@ -15,8 +15,9 @@ from accordant.api import inferred as found
 from accordant.deadline import limited
 from accordant.inference.find import Found
 from accordant.modelcheck.background import Beside, Question, answers
+from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.replay import broken_properties
-from accordant.modelcheck.search import Search, search_scopes
+from accordant.modelcheck.search import Search
 from accordant.prove.verify import VerifyOptions
 from accordant.verdict import NotReached, Reachable
 

@@ -8,9 +8,10 @@ import pytest
 from accordant.finite.structure import Structure
 from accordant.frontend import compile_file
 from accordant.model.system import Model
+from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit import exhaustive as every_state
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore, instances
+from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.replay import broken_properties
 from accordant.native.build import NoCompiler
@@ -61,7 +62,7 @@ def test_the_shortest_execution_is_found_with_the_engine_and_without(
 
 
 def start_of(model: Model, sizes: dict[str, int]) -> Structure:
-    return every_state.begin(model, next(instances(model, sizes)))[0][0]
+    return every_state.begin(model, next(growing_scopes(model, sizes)))[0][0]
 
 
 def test_a_visit_goes_on_where_it_was_saved(
@@ -96,10 +97,10 @@ def test_memory_and_time_are_limits() -> None:
 
 def test_instances_grow_from_the_smallest() -> None:
     model = flawed("shard_transfer_two_servers")
-    found = [dict(scope.sizes) for _, scope in zip(range(5), instances(model), strict=False)]
+    found = [dict(scope.sizes) for _, scope in zip(range(5), growing_scopes(model), strict=False)]
     assert found[0] == {"Node": 1, "Key": 1, "Value": 1, "Epoch": 2}
     whole = {"Node": 2, "Key": 1, "Value": 1, "Epoch": 3}
-    assert [dict(scope.sizes) for scope in instances(model, whole)] == [whole]
+    assert [dict(scope.sizes) for scope in growing_scopes(model, whole)] == [whole]
 
 
 def test_the_evaluator_counts_as_the_engine_does() -> None:
@@ -137,7 +138,7 @@ def test_neither_goes_past_broken_safety() -> None:
 def test_few_states_need_no_compiler(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("accordant.native.build.compiler", lambda: None)
     model = model_of(TWO_STEPS)
-    scopes = list(instances(model, {"Node": 2}))
+    scopes = list(growing_scopes(model, {"Node": 2}))
     assert (found := Sweep(model, scopes).violation("nobody_did", 60)) is not None
     assert len(found.trace.steps) == 2
     assert Sweep(model, scopes).violation("nobody_else", 60) is None
@@ -145,7 +146,7 @@ def test_few_states_need_no_compiler(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_a_sweep_answers_for_all_claims_and_goes_past_no_broken_safety() -> None:
     model = flawed("two_phase_commit_majority")
-    sweep = Sweep(model, [next(instances(model, {"Participant": 3, "Transaction": 1}))])
+    sweep = Sweep(model, [next(growing_scopes(model, {"Participant": 3, "Transaction": 1}))])
     found = sweep.violation("agreement", 600)
     assert found is not None
     states = found.trace.states
@@ -162,7 +163,7 @@ def test_a_fault_deep_down_is_found_where_no_visit_sees_all(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     model = flawed("two_phase_commit_majority")
-    scope = next(instances(model, {"Participant": 4, "Transaction": 2}))
+    scope = next(growing_scopes(model, {"Participant": 4, "Transaction": 2}))
     monkeypatch.setattr(
         "accordant.modelcheck.explicit.reachability._TURNS", ((1024, 60.0), (0, 60.0))
     )

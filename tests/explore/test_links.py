@@ -7,6 +7,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.errors import UsageError
+from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
 from accordant.modelcheck.explicit.exhaustive import begin
 from accordant.modelcheck.interactive import Path as Execution
@@ -14,7 +15,6 @@ from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, possible
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.scenarios import search as scenarios
-from accordant.modelcheck.search import search_scopes
 from accordant.native.engine import Stop
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
 

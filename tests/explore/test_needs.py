@@ -11,7 +11,7 @@ from accordant.frontend import compile_file
 from accordant.modelcheck.agenda import Agenda
 from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.bmc.unrolling import Unrolling
-from accordant.modelcheck.explicit.exhaustive import instances
+from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.needs import (
     claim_needs,
@@ -55,7 +55,7 @@ def shelf(formula):
 
 
 def scope_of(model, **sizes):
-    return next(instances(model, sizes))
+    return next(growing_scopes(model, sizes))
 
 
 @pytest.mark.parametrize(
@@ -160,7 +160,7 @@ def taken(agenda, is_small):
 
 def test_planned_instances_are_taken_in_order_while_they_finish():
     model = compile_file(TERMS).model
-    planned = [*islice(instances(model), 6)]
+    planned = [*islice(growing_scopes(model), 6)]
     agenda = Agenda(model, planned, [{"Command": 2}])
     assert [*taken(agenda, lambda sizes: True)] == [dict(scope.sizes) for scope in planned]
     agenda.endless = True

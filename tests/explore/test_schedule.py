@@ -7,6 +7,7 @@ from pathlib import Path
 
 import accordant
 from accordant.frontend import compile_file
+from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import (
     Ending,
@@ -15,7 +16,6 @@ from accordant.modelcheck.explicit.exhaustive import (
     Seen,
     Turn,
     Visited,
-    instances,
 )
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.replay import violations
@@ -57,7 +57,7 @@ def test_unfinished_probes_are_repeated_for_longer_and_then_searched_in_order() 
 def test_unfinished_lean_instances_do_not_keep_the_search_from_being_done() -> None:
     model = compile_file(TERMS).model
     sizes = {"Server": 2, "Command": 2}
-    planned, lean = [*instances(model, sizes)], 0
+    planned, lean = [*growing_scopes(model, sizes)], 0
     schedule = Schedule(model, ExploreOptions(sizes, 600.0))
     for turn in schedule.turns():
         lean += turn.scope not in planned
@@ -77,7 +77,7 @@ def test_an_interrupt_ends_the_probes() -> None:
 
 def test_no_probes_without_growth_or_when_resuming() -> None:
     model = compile_file(OVERSOLD).model
-    fixed = ExploreOptions(dict(next(instances(model)).sizes))
+    fixed = ExploreOptions(dict(next(growing_scopes(model)).sizes))
     for options in (fixed, ExploreOptions(resume=True)):
         assert next(Schedule(model, options).turns()).probe is None
 
@@ -98,7 +98,7 @@ def test_given_sizes_are_explored_and_said_to_be_too_small() -> None:
 
 def test_a_probe_finds_a_bug_below_the_levels_that_it_can_finish(monkeypatch) -> None:
     model = compile_file(TERMS).model
-    (scope,) = instances(model, {"Server": 2, "Command": 2, "Term": 3, "Index": 2})
+    (scope,) = growing_scopes(model, {"Server": 2, "Command": 2, "Term": 3, "Index": 2})
     turn = Turn(0, scope, 600.0, 300.0, induction=True)
     monkeypatch.setattr(exhaustive, "look", lambda *arguments: result(turn, "time"))
     monkeypatch.setattr(Sweep, "shortest", lambda self, found, seconds: (scope, found))

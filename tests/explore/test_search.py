@@ -6,13 +6,10 @@ import pytest
 from accordant.finite.evaluate import evaluate
 from accordant.finite.successors import initial_structure, machine
 from accordant.model.system import Model
+from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.replay import is_initial, violations
 from accordant.modelcheck.scope import Scope
-from accordant.modelcheck.search import (
-    Search,
-    SearchOptions,
-    search_scopes,
-)
+from accordant.modelcheck.search import Search, SearchOptions
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import model_of

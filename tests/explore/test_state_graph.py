@@ -5,11 +5,12 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import Deadline, OutOfTime
+from accordant.modelcheck.enumeration import small_instances
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.liveness import eventually as eventual
 from accordant.modelcheck.liveness import possible
 from accordant.modelcheck.liveness.fairness import labelled
-from accordant.modelcheck.liveness.instances import small_instances, with_sets
+from accordant.modelcheck.liveness.instances import with_sets
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.state_graph import CompiledGraph
 from accordant.native.build import compiler

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 from accordant.model.system import Model
+from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import broken_properties, is_initial, replay
-from accordant.modelcheck.search import search_scopes
 from accordant.verdict import Reachable
 
 from tests.compiling import model_of

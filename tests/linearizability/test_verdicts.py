@@ -11,7 +11,8 @@ import pytest
 from accordant.api.verdicts import VerifyResult
 from accordant.emit import emit
 from accordant.frontend import compile_file
-from accordant.modelcheck.linearizability.check import decide, instances
+from accordant.modelcheck.enumeration import operation_scopes
+from accordant.modelcheck.linearizability.check import decide
 from accordant.verdict import Unknown
 
 from tests.compiling import ROOT, model_of
@@ -184,7 +185,7 @@ role Client single:
 )
 def test_some_instance_has_each_fault(old: str, new: str, servers: list[int]) -> None:
     model = model_of(TRUSTING.replace(old, new))
-    planned = instances(model, model.linearizabilities[0])
+    planned = operation_scopes(model, model.linearizabilities[0])
     assert sorted({scope.size("Server") for scope, _ in planned}) == servers
 
 

@@ -13,8 +13,9 @@ from accordant.inference.find import Options, find
 from accordant.lower import sharing, storage
 from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.cone_of_influence import relevant
+from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
-from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, explore, instances
+from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, explore
 from accordant.modelcheck.scope import Scope
 from accordant.prove.verify import VerifyOptions, verify
 from accordant.report.text.executions import counterexample_text
@@ -100,7 +101,7 @@ def test_grounding_does_not_enumerate_shared_subterms():
 
 def test_symmetry_reduction_takes_a_message_with_more_than_sixteen_columns():
     model = model_of(spec("options", 8))
-    start = begin(model, next(instances(model, {"Node": 2})))[0][0]
+    start = begin(model, next(growing_scopes(model, {"Node": 2})))[0][0]
     visit = NativeVisit(model, start)
     visit.run(0.01)
     assert visit.progress.states > 0

@@ -10,8 +10,8 @@ from accordant.model.term import INT
 from accordant.modelcheck.assumed import assumed_constants
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.constants import fitting
+from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.replay import is_initial, replay, violations
-from accordant.modelcheck.search import search_scopes
 from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
 from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import Obligation, Reachable, Refuted, Report, Step

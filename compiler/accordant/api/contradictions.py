@@ -21,8 +21,8 @@ from accordant.cache import Cache, key_of
 from accordant.frontend import Compiled
 from accordant.model.sorts import RoleSort
 from accordant.model.system import Action, Model, TimedOut
+from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.scope import Scope
-from accordant.modelcheck.search import search_scopes
 from accordant.verdict import Finding
 
 _SEEDS, _STEPS = 8, 150

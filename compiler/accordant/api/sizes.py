@@ -46,7 +46,7 @@ def checked_sizes(model: Model, settings: Settings) -> tuple[tuple[str, int], ..
     """Return the sizes for `verify`. Raises `UsageError` if the spec allows no such instance."""
     if not settings.size:
         return ()
-    from accordant.modelcheck.liveness.instances import small_instances
+    from accordant.modelcheck.enumeration import small_instances
 
     sizes = instance_sizes(dict(settings.size), model)
     with suppress(OutOfTime):

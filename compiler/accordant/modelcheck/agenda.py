@@ -16,14 +16,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from accordant.model.system import Model
+from accordant.modelcheck.enumeration import GREATEST, LEAST
 from accordant.modelcheck.needs import Needs
-from accordant.modelcheck.scope import Scope, Sizes, voters_of, with_parameters, with_range
-
-LEAST = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1)
-"""The smallest instance."""
-
-GREATEST = Sizes(role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=6)
-"""How far instances grow that nobody asked for."""
+from accordant.modelcheck.scope import Scope, voters_of, with_parameters, with_range
 
 _LEAN_SHARE = 0.5
 

@@ -18,7 +18,7 @@ is replayed in the evaluator, which must agree on each step and on the violation
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -28,21 +28,17 @@ from pysat.card import ITotalizer
 
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.integers import has_computed_values
-from accordant.finite.links import burst
-from accordant.model.sorts import RoleSort
 from accordant.model.system import Model
 from accordant.modelcheck.bmc.expansion import Expansion, Instance
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.unrolling import Unrolling
-from accordant.modelcheck.explicit.reachability import Sweep, sweep_scopes
-from accordant.modelcheck.needs import Needs, claim_needs, meets
+from accordant.modelcheck.enumeration import search_scopes, sweep_scopes, with_fewer_voters
+from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.needs import Needs, claim_needs
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import ReplayError, is_broken, is_initial, replay, violations
 from accordant.modelcheck.scope import (
     Scope,
-    Sizes,
-    voters_of,
-    with_parameters,
 )
 from accordant.modelcheck.untimed import claims, retimed, simplified
 from accordant.verdict import NotReached, Reachable, Step, Trace
@@ -201,7 +197,7 @@ class Search:
             met = self.walks.violation(name, min(_FIRST_SECONDS, deadline.remaining / 4))
         met = self._rounded(met)
         if met is not None:
-            self.sweep.begin_with(_around(self.model, self.walks.instances[met.name]))
+            self.sweep.begin_with(with_fewer_voters(self.model, self.walks.instances[met.name]))
         if self._symbolic is not None:
             early, _ = self._unroll(
                 name, deadline.within(min(_EARLY_SECONDS, deadline.remaining / 4))
@@ -466,51 +462,6 @@ class Search:
                 for layer in range(depth):
                     seen |= {i.action.name for i in bounded.unrolling.fired(layer)}
         return seen
-
-
-def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[int, Scope]]:
-    """Yield the instances to search with their ranks, small ones first.
-
-    Roles with a quorum or Byzantine faults have 1 to 4 nodes (an even number shows thresholds that
-    count half as a majority), others 2; opaque sorts have 2 elements, ordered ones and sorts of
-    sets 3, then 4, then 5, and so has the capacity of links. The solver finds which sets these are.
-    If none of them meets one of the `needs`, they follow once more, enlarged to meet it.
-    """
-    voters = voters_of(model)
-    ordered = bool(model.orders)
-
-    def sizes(voting: int, others: int, ranks: int) -> tuple[tuple[str, int], ...]:
-        roles = (d.sort.name for d in model.sorts_of(RoleSort) if d.the is None)
-        given = {name: voting for name in roles if name in voters}
-        link = max(ranks, burst(model))
-        return tuple(Sizes(others, 2, ranks, set=ranks, link=link).by_name(model, given).items())
-
-    plans = [(voting, 2, 3) for voting in ((1, 2, 3, 4) if voters else (2,))]
-    if ordered:
-        plans.append((3, 2, 4))
-    plans.append((3, 3, 4 if ordered else 3))
-    if ordered:
-        plans.append((3, 2, 5))
-    planned = [(rank, sizes(*plan)) for rank, plan in enumerate(plans)]
-    usual = planned.copy()
-    for need in needs:
-        if not any(meets(Scope(own), need) for _, own in planned):
-            planned += [(r, tuple((s, max(n, need.get(s, n))) for s, n in own)) for r, own in usual]
-    for rank, own in sorted(planned, key=lambda plan: plan[0]):
-        for scope in with_parameters(model, own):
-            yield rank, scope
-
-
-def _around(model: Model, scope: Scope) -> Iterator[Scope]:
-    """Yield the instances with fewer voters than one has, and then itself.
-
-    What can be done with fewer of the others can be done in it as well.
-    """
-    voters = voters_of(model) & dict(scope.sizes).keys()
-    for voting in range(1, max((scope.size(name) for name in voters), default=1)):
-        sizes = ((n, min(size, voting) if n in voters else size) for n, size in scope.sizes)
-        yield from with_parameters(model, tuple(sizes))
-    yield scope
 
 
 def story(expansion: Expansion, instances: Sequence[Instance]) -> list[Instance]:

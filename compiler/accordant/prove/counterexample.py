@@ -36,16 +36,15 @@ from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.unrolling import Unrolling
 from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
+from accordant.modelcheck.enumeration import induction_scopes, resized_scopes
 from accordant.modelcheck.replay import ReplayError, is_initial, take
-from accordant.modelcheck.scope import Scope, is_single, uniform_scopes, with_parameters
+from accordant.modelcheck.scope import Scope, is_single
 from accordant.prove.obligations import uses_sums
 from accordant.verdict import Counterexample, Obligation, Step
 
 if TYPE_CHECKING:
     from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling
     from accordant.prove.integer_counterexample import IntegerQuestion
-
-_LARGEST, _LARGEST_COUNTED = 3, 5
 
 _SMALLER_SECONDS = 5.0
 """So much time at least there is to leave out what a counterexample does not need. One that was
@@ -188,7 +187,7 @@ class CounterexampleFinder:
         deadline = Deadline(seconds)
         missing, found = list(names), set[str]()
         with suppress(OutOfTime):
-            for scope in self._scopes():
+            for scope in induction_scopes(self.context.model, self._counts):
                 if not missing:
                     break
                 holds, solve = self._properties(scope, deadline)
@@ -238,24 +237,10 @@ class CounterexampleFinder:
         return unrolling
 
     def _first_scope(self, obligation: Obligation, deadline: Deadline) -> Scope | None:
-        for scope in self._scopes():
+        for scope in induction_scopes(self.context.model, self._counts):
             if self._question(scope, obligation, deadline).solve([], deadline):
                 return scope
         return None
-
-    def _scopes(self) -> Iterator[Scope]:
-        model = self.context.model
-        for size in range(1, _LARGEST + 1):
-            yield from uniform_scopes(model, size)
-        if self._counts:  # a sum can count the elements of a sort, and compare two sorts
-            for scope in uniform_scopes(model, 1):
-                for name, _ in scope.sizes:
-                    yield from () if is_single(model, name) else self._resized(scope, name, 2)
-            for size in range(_LARGEST + 1, _LARGEST_COUNTED + 1):
-                yield from uniform_scopes(model, size)
-        if model.quorums:
-            for size in range(1, _LARGEST + 1):
-                yield from uniform_scopes(model, size, free_quorums=True)
 
     def _smallest_scope(self, scope: Scope, obligation: Obligation, deadline: Deadline) -> Scope:
         """Lower the sizes sort by sort as long as there is a counterexample, and time."""
@@ -266,15 +251,11 @@ class CounterexampleFinder:
                 for name, size in scope.sizes:
                     if size == 1 or is_single(self.context.model, name):
                         continue
-                    for smaller in self._resized(scope, name, size - 1):
+                    for smaller in resized_scopes(self.context.model, scope, name, size - 1):
                         if self._question(smaller, obligation, deadline).solve([], deadline):
                             scope, lowered = smaller, True
                             break
         return scope
-
-    def _resized(self, scope: Scope, name: str, size: int) -> Iterator[Scope]:
-        sizes = scope.resized(name, size).sizes
-        yield from with_parameters(self.context.model, sizes, scope.free_quorums)
 
     def expansion(self, scope: Scope, deadline: Deadline | None = None) -> Expansion:
         """Return the expansion of a scope (kept)."""

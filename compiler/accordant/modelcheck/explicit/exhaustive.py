@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from itertools import islice, product
+from itertools import islice
 from pathlib import Path
 from typing import Literal, TypeAlias, assert_never
 
@@ -19,14 +19,15 @@ from accordant.finite.priority import Rivals
 from accordant.finite.structure import Structure
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
-from accordant.modelcheck.agenda import GREATEST, LEAST, Agenda
+from accordant.modelcheck.agenda import Agenda
+from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.explicit.starts import begin as begin
 from accordant.modelcheck.explicit.starts import shortest_bound as shortest_bound
 from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets, minimum_sizes
 from accordant.modelcheck.random_walks import Walks
-from accordant.modelcheck.scope import TICKS, Scope, Sizes, varied
+from accordant.modelcheck.scope import TICKS, Scope
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler
 from accordant.native.engine import Limits, Progress, Stop
@@ -117,33 +118,6 @@ class ExploreOptions:
 
 
 Watch: TypeAlias = Callable[[Scope, Progress], None]
-
-
-def instances(
-    model: Model, sizes: Mapping[str, int] | None = None, needs: Mapping[str, int] = {}
-) -> Iterator[Scope]:
-    """Yield instances with these sizes, the others growing: one more node, value or rank a time.
-
-    They end where nothing grows any more. Sizes that grow start at `needs`.
-    """
-    given = dict(sizes or {})
-    model = untimed(model, claims(model)) or model
-    least, seen = LEAST, set[Scope]()
-    ranges = []
-    for kind, low, high in zip(Sizes._fields, least, GREATEST, strict=True):
-        grows = least._replace(**{kind: high}).by_name(model, given) != least.by_name(model, given)
-        ranges.append(range(low, high + 1) if grows else range(low, low + 1))
-    tried = set[tuple[tuple[str, int], ...]]()
-    for numbers in sorted(product(*ranges), key=sum):  # there can be 100,000, so name them lazily
-        named = Sizes(*numbers).by_name(model, given).items()
-        chosen = tuple((s, n if s in given else max(n, needs.get(s, n))) for s, n in named)
-        if chosen in tried:
-            continue
-        tried.add(chosen)
-        for scope in varied(model, chosen, given):
-            if scope not in seen:
-                seen.add(scope)
-                yield scope
 
 
 @dataclass(frozen=True, slots=True)
@@ -279,7 +253,7 @@ class Schedule:
         self._deadline = Deadline(options.seconds)
         self._stopped = False
         self._planned = partial(
-            instances, model, options.sizes, minimum_sizes(model, options.claims)
+            growing_scopes, model, options.sizes, minimum_sizes(model, options.claims)
         )
         self._numbers: dict[Scope, int] = {}
         asked = {
@@ -305,7 +279,9 @@ class Schedule:
         if not any(seen.visited.states for seen in self.seen.values()):
             # The assumptions may allow only instances that are too small; that is not vacuous.
             tried = set(self._planned())
-            smaller = (s for s in instances(self._model, self._options.sizes) if s not in tried)
+            smaller = (
+                s for s in growing_scopes(self._model, self._options.sizes) if s not in tried
+            )
             for number, scope in enumerate(smaller, len(tried)):
                 if self._stopped:
                     return

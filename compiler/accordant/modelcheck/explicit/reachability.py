@@ -10,7 +10,7 @@ wide is done (Weixiong Zhang, Complete Anytime Beam Search, 1998). An `Agenda` g
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
 from msgspec import structs
@@ -316,19 +316,3 @@ def _gap(instance: _Instance) -> str | None:
     if any(visit.progress.dropped for visit in instance.visits):
         return "not past the violation of another property"
     return None
-
-
-def sweep_scopes(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:
-    """Yield the instances of a search, and some whose counters end soon.
-
-    What goes wrong with many ballots or terms mostly does so in a short log.
-    """
-    found = dict.fromkeys(scopes)
-    counters = [sort.name for sort in model.counters]
-    ordered = [sort.name for sort in model.orders if sort not in model.counters]
-    for scope in scopes if counters and ordered else ():
-        resized = scope
-        for name in (*counters, *ordered):
-            resized = resized.resized(name, 2 if name in counters else 4)
-        found.setdefault(resized)
-    yield from found

@@ -12,7 +12,7 @@ far as the spec and the given sizes allow them.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -23,18 +23,19 @@ from accordant.deadline import Deadline, OutOfTime, limited
 from accordant.finite.histories import History
 from accordant.finite.structure import Structure
 from accordant.finite.successors import initial_structure, machine
-from accordant.model.sorts import ListSort, OpaqueSort, RoleSort
-from accordant.model.system import GivenStep, Linearizability, Model, Property, Requested, Scenario
+from accordant.model.sorts import ListSort, RoleSort
+from accordant.model.system import GivenStep, Linearizability, Model, Property, Scenario
 from accordant.model.term import symbols_of
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.enumeration import operation_scopes
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
 from accordant.modelcheck.linearizability.slots import (
     MOST_OPERATIONS,
     OPERATIONS,
-    identifier_sorts,
+    begins_operation,
     progress_of,
     with_losses,
     with_slots,
@@ -42,7 +43,7 @@ from accordant.modelcheck.linearizability.slots import (
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import is_broken, replay
 from accordant.modelcheck.scenarios import search as scenarios
-from accordant.modelcheck.scope import Scope, Sizes, counted_roles, faults, varied, voters_of
+from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.search import Search
 from accordant.modelcheck.untimed import claims, retimed, untimed
 from accordant.native.build import NoCompiler, TooLarge, compiler
@@ -57,15 +58,6 @@ from accordant.verdict import (
     Trace,
     Unknown,
 )
-
-_PLANS = ((1, 2), (1, OPERATIONS), (2, 2), (3, 2), (2, OPERATIONS), (3, OPERATIONS))
-"""Nodes of a role and operations, in the order in which they are checked."""
-
-_LARGER = range(4, 8)
-"""Nodes of a role that are tried if no instance of `_PLANS` has one of the `faults`."""
-
-_CLIENTS = 2
-"""Nodes at most of a role that takes requests and has no quorum."""
 
 _WIDTH = 16
 """A level of a partial search has the limit on states divided by this."""
@@ -111,7 +103,7 @@ def decide_scenario(
     model: Model, claim: Linearizability, scenario: Scenario, seconds: float
 ) -> ScenarioResult:
     """Return whether a scenario leads to a history that is not linearizable."""
-    requests = {a.name for a in model.actions if _begins(claim, a.trigger)}
+    requests = {a.name for a in model.actions if begins_operation(claim, a)}
     given = sum(isinstance(s, GivenStep) and bool(requests & {*s.actions}) for s in scenario.steps)
     if given > MOST_OPERATIONS:
         return ScenarioResult(scenario, Unknown(f"it has more than {MOST_OPERATIONS} operations"))
@@ -130,39 +122,6 @@ def history_of(model: Model, claim: Linearizability, trace: Trace) -> History:
     return history
 
 
-def instances(
-    model: Model, claim: Linearizability, fixed: Mapping[str, int] = {}
-) -> Iterator[tuple[Scope, int]]:
-    """Yield the instances to check, with the `fixed` sizes, each with its number of operations.
-
-    Each operation can have an identifier of its own and take a new value of each ordered type.
-    """
-    clients = {a.role for a in model.actions if _begins(claim, a.trigger)} - voters_of(model)
-    roles = [d.sort.name for d in model.sorts_of(RoleSort) if d.the is None]
-    opaque = {d.sort for d in model.sorts_of(OpaqueSort)}
-
-    def scopes(nodes: int, count: int, given: dict[str, int]) -> Iterator[Scope]:
-        given |= {sort.name: count for sort in identifier_sorts(model, claim) if sort in opaque}
-        sizes = Sizes(nodes, 2, count + 1, integer=count, length=count, link=count)
-        named = tuple(sizes.by_name(model, {**given, **fixed}).items())
-        return (s for s, basic in varied(model, named, fixed).items() if basic or count == 2)
-
-    seen: set[tuple[Scope, int]] = set()
-    for nodes, count in _PLANS:
-        for scope in scopes(nodes, count, {r: min(nodes, _CLIENTS) for r in roles if r in clients}):
-            if (scope, count) not in seen:
-                seen.add((scope, count))
-                yield scope, count
-    counted = counted_roles(model)
-    covered = {fault for scope, _ in seen for fault in faults(model, scope)}
-    for nodes in _LARGER:
-        for scope in scopes(nodes, 2, {role: 1 for role in roles if role not in counted}):
-            if (scope, 2) not in seen and (not seen or not faults(model, scope) <= covered):
-                seen.add((scope, 2))
-                covered |= faults(model, scope)
-                yield scope, 2
-
-
 def _unvaried(model: Model, planned: Sequence[Scope], checked: Sequence[Scope]) -> str | None:
     """Return what has several values in the planned instances, but only one in the checked ones."""
 
@@ -174,10 +133,6 @@ def _unvaried(model: Model, planned: Sequence[Scope], checked: Sequence[Scope]) 
         if len({values(s)[name] for s in checked}) < 2 <= len({values(s)[name] for s in planned}):
             return name
     return None
-
-
-def _begins(claim: Linearizability, trigger: object) -> bool:
-    return isinstance(trigger, Requested) and trigger.request in claim.requests
 
 
 def _alone(model: Model) -> Model:
@@ -245,7 +200,7 @@ class _Survey:
 
     def verdict(self) -> Possible | Reachable | Unknown:
         explored, skipped, large = list[Explored](), list[Skipped](), list[tuple[Scope, int]]()
-        planned, reason = list(instances(self._model, self._claim, self._sizes)), ""
+        planned, reason = list(operation_scopes(self._model, self._claim, self._sizes)), ""
         answered, unanswered = list[Scope](), set(self._claim.requests)
         for number, (scope, count) in enumerate(planned, 1):
             timed = with_slots(self._model, self._claim, count)

@@ -421,6 +421,11 @@ class _Slots:
                     yield equal(variable, blank)
 
 
+def begins_operation(claim: Linearizability, action: Action) -> bool:
+    """Whether an action handles a request that is an operation of the claim's object."""
+    return isinstance(action.trigger, Requested) and action.trigger.request in claim.requests
+
+
 def identifier_sorts(model: Model, claim: Linearizability) -> tuple[Sort, ...]:
     """Return the sorts of the columns of the field that identifies an operation."""
     request = next(r for r in model.requests if r.name in claim.requests)

@@ -9,16 +9,16 @@ could have failed there, and the instance's bounds hid nothing that a subclass o
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import islice, pairwise, product
+from itertools import pairwise
 from typing import TypeAlias
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.integers import counter_literals, inputs
+from accordant.finite.integers import inputs
 from accordant.finite.links import burst
 from accordant.finite.rigid import all_sets, constants
 from accordant.finite.structure import Structure, Value
@@ -28,19 +28,14 @@ from accordant.model.sorts import ListSort, OpaqueSort, OrderedSort, RoleSort, S
 from accordant.model.system import Model
 from accordant.model.term import INT, Sort
 from accordant.modelcheck import MORE_TIME
+from accordant.modelcheck.enumeration import LIVENESS_CAPACITY, small_instances
 from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.scope import (
     Scope,
-    Sizes,
     carriers,
-    counted_roles,
-    faults,
-    meets,
     size_option,
-    varied,
-    with_range,
 )
 from accordant.modelcheck.untimed import retimed
 from accordant.native.build import TooLarge, compiler
@@ -60,12 +55,6 @@ _LONGER = 4
 
 _JOINED, _JOINED_INPUTS = 500, 16
 """The greatest radius in a last attempt, without and with inputs, which take every integer."""
-
-_CAPACITY = 2
-"""The capacity of links. A required instance with a full link is checked again with more."""
-
-_LARGER = range(4, 8)
-"""Numbers of nodes that are tried if fewer allow no instance, or none with one of the `faults`."""
 
 _FULL = "place on a full link"
 _CUT = "a step leaves the range of integers"
@@ -313,7 +302,7 @@ def _without_gaps(model: Model, scope: Scope) -> Scope | None:
 
 def _with_longer_links(model: Model, scope: Scope) -> Scope:
     assert model.positions is not None
-    return scope.resized(model.positions.name, max(2 * _CAPACITY, burst(model)))
+    return scope.resized(model.positions.name, max(2 * LIVENESS_CAPACITY, burst(model)))
 
 
 def _includes(scope: Scope, other: Scope) -> bool:
@@ -321,66 +310,6 @@ def _includes(scope: Scope, other: Scope) -> bool:
     own = dict((*scope.sizes, *scope.parameters))
     pairs = (*other.sizes, *other.parameters)
     return scope.total > other.total and all(own[name] >= size for name, size in pairs)
-
-
-def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tuple[bool, Scope]]:
-    """Yield instances with the `given` sizes, small ones first, and whether a verdict needs them.
-
-    It needs those of the first two numbers of nodes that the spec's assumptions allow, and of the
-    first one also with three ordered values: what can be done once may not be possible again. It
-    also needs one with each of the `faults`, even if that takes more nodes.
-    """
-    allowed: list[int] = []
-    seen: set[Scope] = set()
-    for nodes, values, ordered in product((1, 2, 3), (1, 2), (2, 3)):
-        sizes = Sizes(role=nodes, opaque=values, ordered=ordered, link=_CAPACITY)
-        for scope, basic in _scopes(model, sizes, given):
-            if nodes not in allowed:
-                allowed.append(nodes)
-            needed = nodes in allowed[:2] if ordered == 2 else nodes == allowed[0]
-            needed &= values == 1
-            if scope not in seen and (basic or needed):
-                seen.add(scope)
-                yield needed and basic, scope
-    for sizes, more in _for_thresholds(model, allowed[0], seen) if allowed else ():
-        for scope, basic in _scopes(model, sizes, {**more, **given}):
-            if basic and scope not in seen:
-                seen.add(scope)
-                yield False, scope
-    covered = {fault for scope in seen for fault in faults(model, scope)}
-    roles = {d.sort.name for d in model.sorts_of(RoleSort)}
-    others = dict.fromkeys(roles - counted_roles(model), 1)
-    for nodes in _LARGER:
-        sizes = Sizes(role=nodes, opaque=1, ordered=2, link=_CAPACITY)
-        first = not seen
-        for scope, basic in _scopes(model, sizes, {**others, **given}):
-            if scope not in seen and (first or (basic and not faults(model, scope) <= covered)):
-                seen.add(scope)
-                covered |= faults(model, scope)
-                yield basic, scope
-
-
-def _for_thresholds(
-    model: Model, nodes: int, seen: Collection[Scope]
-) -> list[tuple[Sizes, dict[str, int]]]:
-    """Return sizes with which each counter exceeds its literals, and each quorum can be formed."""
-    sizes = Sizes(role=nodes, opaque=1, ordered=2, link=_CAPACITY)
-    found = [{name: n + 2} for name, n in counter_literals(model).items() if n > 1]
-    for quorum in model.quorums:
-        name = quorum.of.name
-        if name not in sizes.by_name(model) or quorum.of in model.singles:
-            continue
-        if not any(meets(quorum, scope, scope.size(name)) for scope in seen):
-            larger = ((n, s) for n in range(3, 8) for s, _ in _scopes(model, sizes, {name: n}))
-            found += islice(({name: n} for n, scope in larger if meets(quorum, scope, n)), 1)
-    return [(sizes, more) for more in found]
-
-
-def _scopes(model: Model, sizes: Sizes, given: Mapping[str, int]) -> Iterator[tuple[Scope, bool]]:
-    """Yield the scopes of `varied`, with their ranges of integers and lists."""
-    for scope, basic in varied(model, tuple(sizes.by_name(model, given).items()), given).items():
-        ranged = tuple((n, given.get(n, size)) for n, size in with_range(model, scope).sizes)
-        yield Scope(ranged, scope.parameters), basic
 
 
 def with_sets(model: Model, scope: Scope) -> dict[Sort, tuple[Value, ...]] | None:

@@ -1,0 +1,279 @@
+"""The finite instances that each check looks at, and their order.
+
+Each check has one generator here. It chooses a number for each kind of sort (`Sizes`), and `scope`
+supplies the values of the parameters that go with them. Reports list the instances, and some
+verdicts depend on them, so a change here changes results. `agenda` shares time among them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import islice, product
+from typing import Final, TypeAlias
+
+from accordant.finite.integers import counter_literals
+from accordant.finite.links import burst
+from accordant.model.sorts import OpaqueSort, RoleSort
+from accordant.model.system import Linearizability, Model
+from accordant.modelcheck.linearizability.slots import (
+    OPERATIONS,
+    begins_operation,
+    identifier_sorts,
+)
+from accordant.modelcheck.needs import Needs
+from accordant.modelcheck.needs import meets as meets_needs
+from accordant.modelcheck.scope import (
+    Scope,
+    Sizes,
+    counted_roles,
+    faults,
+    is_single,
+    meets,
+    uniform_scopes,
+    varied,
+    voters_of,
+    with_parameters,
+    with_range,
+)
+from accordant.modelcheck.untimed import claims, untimed
+
+_Named: TypeAlias = tuple[tuple[str, int], ...]
+
+LEAST: Final = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1)
+"""The smallest instance."""
+
+GREATEST: Final = Sizes(role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=6)
+"""How far instances grow that nobody asked for."""
+
+LIVENESS_CAPACITY: Final = 2
+"""The capacity of links for liveness. A required instance with a full link is rerun with more."""
+
+_LARGER: Final = range(4, 8)
+"""Numbers of nodes that are tried if fewer allow no instance, or none with one of the `faults`."""
+
+_PLANS: Final = ((1, 2), (1, OPERATIONS), (2, 2), (3, 2), (2, OPERATIONS), (3, OPERATIONS))
+"""Nodes of a role and operations, in the order in which linearizability is checked."""
+
+_CLIENTS: Final = 2
+"""The most nodes of a role that takes requests and has no quorum."""
+
+
+def _named(model: Model, sizes: Sizes, given: Mapping[str, int]) -> _Named:
+    return tuple(sizes.by_name(model, given).items())
+
+
+def _enlarged(sizes: _Named, needs: Needs) -> _Named:
+    return tuple((name, max(size, needs.get(name, size))) for name, size in sizes)
+
+
+# --- safety ------------------------------------------------------------------------------------
+
+
+def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[int, Scope]]:
+    """Yield the instances to search with their ranks, small ones first.
+
+    Roles with a quorum or Byzantine faults have 1 to 4 nodes (an even number shows thresholds that
+    count half as a majority), others 2; opaque sorts have 2 elements, ordered ones and sorts of
+    sets 3, then 4, then 5, and so has the capacity of links. The solver finds which sets these are.
+    If none of them meets one of the `needs`, they follow once more, enlarged to meet it.
+    """
+    voters = voters_of(model)
+    ordered = bool(model.orders)
+
+    def sizes(voting: int, others: int, ranks: int) -> _Named:
+        roles = (d.sort.name for d in model.sorts_of(RoleSort) if d.the is None)
+        given = {name: voting for name in roles if name in voters}
+        return _named(model, Sizes(others, 2, ranks, ranks, link=max(ranks, burst(model))), given)
+
+    plans = [(voting, 2, 3) for voting in ((1, 2, 3, 4) if voters else (2,))]
+    if ordered:
+        plans.append((3, 2, 4))
+    plans.append((3, 3, 4 if ordered else 3))
+    if ordered:
+        plans.append((3, 2, 5))
+    planned = [(rank, sizes(*plan)) for rank, plan in enumerate(plans)]
+    usual = planned.copy()
+    for need in needs:
+        if not any(meets_needs(Scope(own), need) for _, own in planned):
+            planned += [(rank, _enlarged(own, need)) for rank, own in usual]
+    for rank, own in sorted(planned, key=lambda plan: plan[0]):
+        for scope in with_parameters(model, own):
+            yield rank, scope
+
+
+def with_fewer_voters(model: Model, scope: Scope) -> Iterator[Scope]:
+    """Yield the instances with fewer voters than one has, and then itself.
+
+    What can be done with fewer of the others can be done in it as well.
+    """
+    voters = voters_of(model) & dict(scope.sizes).keys()
+    for voting in range(1, max((scope.size(name) for name in voters), default=1)):
+        sizes = ((n, min(size, voting) if n in voters else size) for n, size in scope.sizes)
+        yield from with_parameters(model, tuple(sizes))
+    yield scope
+
+
+def sweep_scopes(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:
+    """Yield the instances of a search, and some whose counters end soon.
+
+    What goes wrong with many ballots or terms mostly does so in a short log.
+    """
+    found = dict.fromkeys(scopes)
+    counters = [sort.name for sort in model.counters]
+    ordered = [sort.name for sort in model.orders if sort not in model.counters]
+    for scope in scopes if counters and ordered else ():
+        resized = scope
+        for name in (*counters, *ordered):
+            resized = resized.resized(name, 2 if name in counters else 4)
+        found.setdefault(resized)
+    yield from found
+
+
+def growing_scopes(
+    model: Model, sizes: Mapping[str, int] | None = None, needs: Mapping[str, int] = {}
+) -> Iterator[Scope]:
+    """Yield instances with these sizes, the others growing: one more node, value or rank a time.
+
+    They end where nothing grows any more. Sizes that grow start at `needs`.
+    """
+    given = dict(sizes or {})
+    model = untimed(model, claims(model)) or model
+    needs = {name: size for name, size in needs.items() if name not in given}
+    ranges = []
+    for kind, low, high in zip(Sizes._fields, LEAST, GREATEST, strict=True):
+        grows = LEAST._replace(**{kind: high}).by_name(model, given) != LEAST.by_name(model, given)
+        ranges.append(range(low, high + 1) if grows else range(low, low + 1))
+    tried = set[_Named]()
+    for numbers in sorted(product(*ranges), key=sum):  # there can be 100,000, so name them lazily
+        chosen = _enlarged(_named(model, Sizes(*numbers), given), needs)
+        if chosen not in tried:  # scopes of different sizes are different
+            tried.add(chosen)
+            yield from varied(model, chosen, given)
+
+
+# --- counterexamples to induction --------------------------------------------------------------
+
+
+def induction_scopes(model: Model, sums: bool) -> Iterator[Scope]:
+    """Yield instances of up to three elements of each sort, and then those with abstract quorums.
+
+    `sums` can count the elements of a sort and compare two sorts, which needs further instances.
+    """
+    for size in (1, 2, 3):
+        yield from uniform_scopes(model, size)
+    if sums:
+        for scope in uniform_scopes(model, 1):
+            for name, _ in scope.sizes:
+                yield from () if is_single(model, name) else resized_scopes(model, scope, name, 2)
+        for size in (4, 5):
+            yield from uniform_scopes(model, size)
+    for size in (1, 2, 3) if model.quorums else ():
+        yield from uniform_scopes(model, size, free_quorums=True)
+
+
+def resized_scopes(model: Model, scope: Scope, name: str, size: int) -> Iterator[Scope]:
+    """Yield the instances that differ from `scope` in the size of one sort, and in parameters."""
+    return with_parameters(model, scope.resized(name, size).sizes, scope.free_quorums)
+
+
+# --- liveness ----------------------------------------------------------------------------------
+
+
+def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tuple[bool, Scope]]:
+    """Yield instances with the `given` sizes, small ones first, and whether a verdict needs them.
+
+    It needs those of the first two numbers of nodes that the spec's assumptions allow, and of the
+    first one also with three ordered values: what can be done once may not be possible again. It
+    also needs one with each of the `faults`, even if that takes more nodes.
+    """
+    allowed: list[int] = []
+    seen: set[Scope] = set()
+    for nodes, values, ordered in product((1, 2, 3), (1, 2), (2, 3)):
+        sizes = _small(nodes, values, ordered)
+        for scope, basic in _ranged(model, sizes, given):
+            if nodes not in allowed:
+                allowed.append(nodes)
+            needed = nodes in allowed[:2] if ordered == 2 else nodes == allowed[0]
+            needed &= values == 1
+            if scope not in seen and (basic or needed):
+                seen.add(scope)
+                yield needed and basic, scope
+    for sizes, more in _for_thresholds(model, allowed[0], seen) if allowed else ():
+        for scope, basic in _ranged(model, sizes, {**more, **given}):
+            if basic and scope not in seen:
+                seen.add(scope)
+                yield False, scope
+    covered = {fault for scope in seen for fault in faults(model, scope)}
+    roles = {d.sort.name for d in model.sorts_of(RoleSort)}
+    others = dict.fromkeys(roles - counted_roles(model), 1)
+    for nodes in _LARGER:
+        sizes = _small(nodes)
+        first = not seen
+        for scope, basic in _ranged(model, sizes, {**others, **given}):
+            if scope not in seen and (first or (basic and not faults(model, scope) <= covered)):
+                seen.add(scope)
+                covered |= faults(model, scope)
+                yield basic, scope
+
+
+def _for_thresholds(
+    model: Model, nodes: int, seen: Collection[Scope]
+) -> list[tuple[Sizes, dict[str, int]]]:
+    """Return sizes with which each counter exceeds its literals, and each quorum can be formed."""
+    sizes = _small(nodes)
+    found = [{name: n + 2} for name, n in counter_literals(model).items() if n > 1]
+    for quorum in model.quorums:
+        name = quorum.of.name
+        if name not in sizes.by_name(model) or quorum.of in model.singles:
+            continue
+        if not any(meets(quorum, scope, scope.size(name)) for scope in seen):
+            larger = ((n, s) for n in range(3, 8) for s, _ in _ranged(model, sizes, {name: n}))
+            found += islice(({name: n} for n, scope in larger if meets(quorum, scope, n)), 1)
+    return [(sizes, more) for more in found]
+
+
+def _ranged(model: Model, sizes: Sizes, given: Mapping[str, int]) -> Iterator[tuple[Scope, bool]]:
+    """Yield the scopes of `varied`, with their ranges of integers and lists."""
+    for scope, basic in varied(model, _named(model, sizes, given), given).items():
+        ranged = tuple((n, given.get(n, size)) for n, size in with_range(model, scope).sizes)
+        yield Scope(ranged, scope.parameters), basic
+
+
+def _small(nodes: int, values: int = 1, ordered: int = 2) -> Sizes:
+    return Sizes(role=nodes, opaque=values, ordered=ordered, link=LIVENESS_CAPACITY)
+
+
+# --- linearizability ---------------------------------------------------------------------------
+
+
+def operation_scopes(
+    model: Model, claim: Linearizability, fixed: Mapping[str, int] = {}
+) -> Iterator[tuple[Scope, int]]:
+    """Yield the instances to check, with the `fixed` sizes, each with its number of operations.
+
+    Each operation can have an identifier of its own and take a new value of each ordered type.
+    """
+    clients = {a.role for a in model.actions if begins_operation(claim, a)} - voters_of(model)
+    roles = [d.sort.name for d in model.sorts_of(RoleSort) if d.the is None]
+    opaque = {d.sort for d in model.sorts_of(OpaqueSort)}
+
+    def scopes(nodes: int, count: int, given: dict[str, int]) -> Iterator[Scope]:
+        given |= {sort.name: count for sort in identifier_sorts(model, claim) if sort in opaque}
+        sizes = Sizes(nodes, 2, count + 1, integer=count, length=count, link=count)
+        named = _named(model, sizes, {**given, **fixed})
+        return (s for s, basic in varied(model, named, fixed).items() if basic or count == 2)
+
+    seen: set[tuple[Scope, int]] = set()
+    for nodes, count in _PLANS:
+        for scope in scopes(nodes, count, {r: min(nodes, _CLIENTS) for r in roles if r in clients}):
+            if (scope, count) not in seen:
+                seen.add((scope, count))
+                yield scope, count
+    counted = counted_roles(model)
+    covered = {fault for scope, _ in seen for fault in faults(model, scope)}
+    for nodes in _LARGER:
+        for scope in scopes(nodes, 2, {role: 1 for role in roles if role not in counted}):
+            if (scope, 2) not in seen and (not seen or not faults(model, scope) <= covered):
+                seen.add((scope, 2))
+                covered |= faults(model, scope)
+                yield scope, 2
