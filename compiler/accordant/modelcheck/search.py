@@ -1,47 +1,38 @@
 """Bounded search for real executions that break a property.
 
-Random executions come first (`walks`), since they cost little. Then the native engine visits the
-states of small instances (`sweep`). What is left, and everything where there is no compiler, is
-unrolled layer by layer (`expansion`, `unrolling`), in turn, the small instances a little ahead, so
-that executions with few rounds of steps and few nodes come first. Loss and duplication need no
-steps of their own: what was sent stays sent. A model with integers is unrolled for Z3 instead
-(`symbolic_search`), and briefly before the sweep as well, which knows only small integers.
+Random executions come first (`random_walks`), since they cost little. Then the native engine
+explores small instances (`explicit/reachability.py`). What is left, and everything where there is
+no C compiler, goes to bounded model checking (`bmc/driver.py`). A model with integers also goes
+there briefly before the exploration, which knows only small integers.
 
-**What is guaranteed.** In a visit of all states the first execution found is a shortest one of its
-instance. Of a random execution no step can go while the others stay, and it is only
-shown if the solver does not soon find one that is as short. In the unrolling a layer holds at most
-one step a node. The first execution found there has the fewest layers in its instance. Then the
-number of steps is minimised for that number of layers, and after that more layers are tried as long
-as they could make fewer steps possible; `Reachable.bound` says how far this went. Every execution
-is replayed in the evaluator, which must agree on each step and on the violation.
+The first execution that a complete exploration finds is a shortest one of its instance. No single
+step can be removed from a random execution, which is shown only if the solver does not soon find
+one as short. `Reachable.bound` says what is known of an execution's length. Every execution is
+replayed in the evaluator, which must agree on each step and on the violation.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from msgspec.structs import replace
-from pysat.card import ITotalizer
-
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline
 from accordant.finite.integers import has_computed_values
 from accordant.model.system import Model
-from accordant.modelcheck.bmc.expansion import Expansion, Instance
-from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.modelcheck.bmc.boolean_search import BooleanSearch
+from accordant.modelcheck.bmc.driver import BoundedSearch
 from accordant.modelcheck.enumeration import search_scopes, sweep_scopes, with_fewer_voters
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.needs import Needs, claim_needs
 from accordant.modelcheck.random_walks import Walks
-from accordant.modelcheck.replay import ReplayError, is_broken, is_initial, replay, violations
+from accordant.modelcheck.replay import is_broken
 from accordant.modelcheck.scope import (
     Scope,
 )
 from accordant.modelcheck.untimed import claims, retimed, simplified
-from accordant.verdict import NotReached, Reachable, Step, Trace
+from accordant.verdict import NotReached, Reachable
 
 if TYPE_CHECKING:
     from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
@@ -57,9 +48,6 @@ _EARLY_SECONDS = 2.0
 
 _ENDS = "the only one found violates it only because a finite instance lacks further values or sets"
 
-_HEAD_START = 2
-"""How many layers smaller instances are ahead of the next greater one, which costs more."""
-
 
 @dataclass(frozen=True, slots=True)
 class SearchOptions:
@@ -71,71 +59,6 @@ class SearchOptions:
     seconds: float = 20.0
     layers: int = 16
     shorter: float | None = None
-
-
-class _Bounded:
-    """One scope with its unrolling. `clear[name]`: the last state known to have no violation."""
-
-    def __init__(self, expansion: Expansion) -> None:
-        self.expansion = expansion
-        self.unrolling = Unrolling(expansion, from_initial=True)
-        self._counters: dict[int, tuple[int, list[Literal]]] = {}
-        self.clear: dict[str | None, int] = {}
-        self._bad: dict[str | None, Literal] = {}
-
-    def bad(self, name: str | None) -> Literal:
-        """Return the literal of a state in which `name` (None: anything) is or can be broken."""
-        literal = self._bad.get(name)
-        if literal is None:
-            circuit = self.expansion.circuit
-            cases = [
-                -self.expansion.holds(p.formula)
-                for p in self.expansion.model.properties
-                if name is None or p.name == name
-            ]
-            cases += [
-                circuit.conjunction((*instance.guard, -holds))
-                for instance in self.expansion.instances
-                for assertion, holds in instance.assertions.items()
-                if name is None or assertion == name
-            ]
-            literal = circuit.disjunction(cases)
-            self._bad[name] = literal
-        return literal
-
-    def can(self, action: str) -> Literal:
-        """Return the literal of a state in which the action is enabled."""
-        circuit = self.expansion.circuit
-        return circuit.disjunction(
-            circuit.conjunction(i.guard)
-            for i in self.expansion.instances
-            if i.action.name == action
-        )
-
-    def at_most(self, depth: int, count: int) -> list[Literal]:
-        """Return assumptions under which at most `count` steps are taken in `depth` layers."""
-        unrolling = self.unrolling
-        known = self._counters.get(depth)
-        if known is None or known[0] < count:
-            steps = [
-                unrolling.literal(layer, active)
-                for layer in range(depth)
-                for active in self.expansion.active.values()
-            ]
-            if count >= len(steps):
-                return []
-            totalizer = ITotalizer(lits=steps, ubound=max(count, 1), top_id=unrolling.fresh())
-            unrolling.solver.add(totalizer.cnf.clauses)
-            unrolling.reserve(totalizer.top_id)
-            known = (max(count, 1), list(totalizer.rhs))
-            self._counters[depth] = known
-            totalizer.delete()
-        return [-known[1][max(count, 0)]]
-
-    def reach(self, depth: int) -> None:
-        """Unroll to `depth` layers."""
-        while self.unrolling.depth < depth:
-            self.unrolling.grow()
 
 
 class Search:
@@ -158,7 +81,6 @@ class Search:
         self.sweep = Sweep(
             simplified(model, claims(model)), tuple(sweep_scopes(model, self.scopes)), needs
         )
-        self._bounded: dict[Scope, _Bounded] = {}
         self._met: dict[str, Reachable | None] = {}
         self.exhausted: set[str | None] = set()
         """The claims for which only the sweep may have something left to search."""
@@ -171,6 +93,10 @@ class Search:
         from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 
         return SymbolicSearch(self.model, self._ranks, self.options.layers)
+
+    @cached_property
+    def _bounded(self) -> BoundedSearch:
+        return self._symbolic or BooleanSearch(self.model, self._ranks, self.options.layers)
 
     # --- violations -----------------------------------------------------------------------
 
@@ -245,139 +171,12 @@ class Search:
 
     def _unroll(self, name: str | None, deadline: Deadline) -> tuple[Reachable | NotReached, bool]:
         """Return what the solver finds, and whether it looked at all that it was to look at."""
-        if self._symbolic is not None:
-            execution = self._symbolic.violation(name, deadline)
-            if execution is None:
-                return self.not_reached(name), self._symbolic.is_complete(name)
-            if is_broken(self.model, execution.name, execution.trace):
-                return execution, True
-            return NotReached(_ENDS), False
-        skipped: set[Scope] = set()
-        for depth in range(self.options.layers + 1):
-            for scope, rank in self._ranks.items():
-                if scope in skipped or depth < _HEAD_START * rank:
-                    continue
-                try:
-                    share = deadline.within(max(1.0, deadline.remaining / 3))
-                    found = self._violation_at(scope, name, depth, share)
-                except OutOfTime:
-                    skipped.add(scope)  # the smaller ones may still go further
-                    continue
-                if found is not None:
-                    shortest = self._shortest(found, name, deadline)
-                    if is_broken(self.model, shortest.name, shortest.trace):
-                        return shortest, True
-                    return NotReached(_ENDS), False
-            if deadline.remaining <= 0 or len(skipped) == len(self.scopes):
-                break
-        return self.not_reached(name), not skipped and deadline.remaining > 0
-
-    def _violation_at(
-        self, scope: Scope, name: str | None, depth: int, deadline: Deadline
-    ) -> _Bounded | None:
-        bounded = self._open(scope, deadline)
-        for state in range(bounded.clear.get(name, -1) + 1, depth + 1):
-            bounded.reach(state)
-            bad = bounded.unrolling.literal(state, bounded.bad(name))
-            if bounded.unrolling.solve([bad], deadline):
-                return bounded
-            bounded.unrolling.solver.add([[-bad]])
-            bounded.clear[name] = state
-        return None
-
-    def _open(self, scope: Scope, deadline: Deadline) -> _Bounded:
-        deadline.check()
-        bounded = self._bounded.get(scope)
-        if bounded is None:
-            bounded = _Bounded(Expansion(self.model, scope, deadline))
-            self._bounded[scope] = bounded
-        return bounded
-
-    def _shortest(self, bounded: _Bounded, name: str | None, deadline: Deadline) -> Reachable:
-        """Minimise the execution in the solver's last model, and check it."""
-        unrolling = bounded.unrolling
-        depth = bounded.clear.get(name, -1) + 1
-        best = self._extract(bounded, depth, name)
-        proved = depth  # more layers than this were not looked at
-        limit = deadline.within(max(5.0, deadline.remaining / 2))
-        try:
-            while True:
-                # A failing assertion's own step is not one of the unrolled ones.
-                count = len(best.trace.steps) - self._extra(best)
-                if count == 0:
-                    break
-                bound = bounded.at_most(depth, count - 1)
-                bad = unrolling.literal(depth, bounded.bad(name))
-                if unrolling.solve([bad, *bound], limit):
-                    best = self._extract(bounded, depth, name)
-                    continue
-                proved = depth
-                if depth >= count - 1 or depth >= self.options.layers:
-                    break
-                depth += 1
-                bounded.reach(depth)
-            within = f"no execution of up to {proved} layers has fewer steps"
-            if proved >= len(best.trace.steps) - self._extra(best) - 1:
-                within = "no execution has fewer steps"
-        except OutOfTime:
-            within = "shorter ones may exist (out of time)"
-        words = f"with {bounded.expansion.scope.describe(self.model)}, {within}"
-        return replace(best, bound=words)
-
-    def _extra(self, found: Reachable) -> int:
-        return 0 if any(p.name == found.name for p in self.model.properties) else 1
-
-    def _extract(self, bounded: _Bounded, depth: int, name: str | None) -> Reachable:
-        """Read an execution from the solver's last model, put it in order, and replay it."""
-        unrolling, expansion = bounded.unrolling, bounded.expansion
-        start = unrolling.structure(0)
-        instances = [i for layer in range(depth) for i in unrolling.fired(layer)]
-        last: list[Instance] = []
-        if not any(p.name == name for p in self.model.properties):
-            last = self._failing(bounded, depth, name)
-        layered = [Step(i.action, expansion.arguments(i)) for i in instances + last]
-        trace = replay(self.model, start, layered)
-        if trace is None or not is_initial(self.model, start) or not self._breaks(trace, name):
-            raise ReplayError("an execution that the solver found does not replay")
-        for index in range(len(layered) - len(last) - 1, -1, -1):
-            shorter = layered[:index] + layered[index + 1 :]
-            candidate = replay(self.model, start, shorter)
-            if candidate is not None and self._breaks(candidate, name):
-                layered, trace = shorter, candidate
-                del instances[index]
-        ordered = [Step(i.action, expansion.arguments(i)) for i in story(expansion, instances)]
-        candidate = replay(self.model, start, ordered + layered[len(instances) :])
-        if candidate is not None and self._breaks(candidate, name):
-            trace = candidate
-        broken = sorted(self._broken(trace, name))
-        trace = replace(trace, parameters=expansion.scope.parameters)
-        return Reachable(broken[0], trace)
-
-    def _failing(self, bounded: _Bounded, depth: int, name: str | None) -> list[Instance]:
-        """Return an instance with a broken assertion that is enabled in the last state, if any."""
-        unrolling = bounded.unrolling
-        model = unrolling.solver.model
-        if any(
-            unrolling.literal(depth, -bounded.expansion.holds(p.formula)) in model
-            for p in self.model.properties
-            if name is None or p.name == name
-        ):
-            return []
-        for instance in bounded.expansion.instances:
-            for assertion, holds in instance.assertions.items():
-                if (name is None or assertion == name) and all(
-                    unrolling.literal(depth, literal) in model
-                    for literal in (*instance.guard, -holds)
-                ):
-                    return [instance]
-        return []
-
-    def _broken(self, trace: Trace, name: str | None) -> frozenset[str]:
-        broken = violations(self.model, trace)
-        return broken if name is None else broken & {name}
-
-    def _breaks(self, trace: Trace, name: str | None) -> bool:
-        return bool(self._broken(trace, name))
+        execution = self._bounded.violation(name, deadline)
+        if execution is None:
+            return self.not_reached(name), self._bounded.is_complete(name)
+        if is_broken(self.model, execution.name, execution.trace):
+            return execution, True
+        return NotReached(_ENDS), False
 
     def not_reached(self, name: str | None) -> NotReached:
         """Return how far the search for a violation has come."""
@@ -386,33 +185,17 @@ class Search:
         return NotReached("; ".join((*whole, self._layers_seen(name))), complete, partial)
 
     def _layers_seen(self, name: str | None) -> str:
-        if self._symbolic is not None and (words := self._symbolic.describe(name)):
+        if words := self._bounded.describe(name):
             return f"{words}, and {self.walks.bound}"
-        looked: dict[int, list[str]] = {}
-        for scope, bounded in self._bounded.items():
-            depth = bounded.clear.get(name, 0)
-            if depth > 0:
-                looked.setdefault(depth, []).append(scope.describe(self.model))
-        if not looked:
-            return (
-                self.walks.bound
-                if self.walks.number
-                else ("nothing was searched within the time limit")
-            )
-        parts = [
-            f"up to {depth} layers with {', or '.join(scopes)}"
-            for depth, scopes in sorted(looked.items(), reverse=True)
-        ]
-        layers = f"executions of {'; '.join(parts)} (in a layer each node takes at most one step)"
-        return f"{layers}, and {self.walks.bound}"
+        return (
+            self.walks.bound if self.walks.number else "nothing was searched within the time limit"
+        )
 
     # --- what can happen ------------------------------------------------------------------
 
     def has_initial_state(self, scope: Scope, deadline: Deadline) -> bool:
         """Return whether the scope has an initial state that satisfies the axioms."""
-        if self._symbolic is not None:
-            return self._symbolic.has_initial_state(scope, deadline)
-        return self._open(scope, deadline).unrolling.solve([], deadline)
+        return self._bounded.has_initial_state(scope, deadline)
 
     def find_enabled(
         self, seconds: float | None = None, known: frozenset[str] = frozenset()
@@ -427,68 +210,5 @@ class Search:
         walking = _FIRST_SECONDS if has_computed_values(self.model) else deadline.remaining
         seen |= self.walks.actions(frozenset(missing), min(deadline.remaining / 4, walking))
         missing -= seen
-        if missing and self._symbolic is not None:
-            taken, words = self._symbolic.enabled(missing, deadline)
-            return frozenset(seen | taken), "; ".join(filter(None, (self.walks.bound, words)))
-        looked: dict[Scope, int] = {}
-        for depth in range(2, self.options.layers + 1, 2):
-            for scope, rank in self._ranks.items():
-                if not missing or deadline.remaining <= 0:
-                    break
-                if depth < 2 * _HEAD_START * rank:
-                    continue
-                try:
-                    share = deadline.within(max(1.0, deadline.remaining / 3))
-                    seen |= self._enabled_at(scope, depth, missing, share)
-                    looked[scope] = depth
-                except OutOfTime:
-                    pass
-                missing -= seen
-        layers = [f"{n} layers with {scope.describe(self.model)}" for scope, n in looked.items()]
-        return frozenset(seen), "; ".join((self.walks.bound, *layers))
-
-    def _enabled_at(
-        self, scope: Scope, depth: int, names: set[str], deadline: Deadline
-    ) -> set[str]:
-        bounded = self._open(scope, deadline)
-        bounded.reach(depth)
-        seen: set[str] = set()
-        for name in sorted(names):
-            if name in seen:
-                continue
-            can = bounded.unrolling.literal(depth, bounded.can(name))
-            if bounded.unrolling.solve([can], deadline):
-                seen.add(name)
-                for layer in range(depth):
-                    seen |= {i.action.name for i in bounded.unrolling.fired(layer)}
-        return seen
-
-
-def story(expansion: Expansion, instances: Sequence[Instance]) -> list[Instance]:
-    """Reorder steps so that an effect follows its cause as soon as it can.
-
-    `instances` are in an order in which they can be taken. A step stays behind every earlier
-    one of the same node, and every earlier one that writes what it reads or the reverse.
-    """
-    reads = [expansion.reads(i) for i in instances]
-    writes = [frozenset(now for now, _ in i.writes) for i in instances]
-    needs: list[set[int]] = []
-    for later, instance in enumerate(instances):
-        needs.append(
-            {
-                earlier
-                for earlier in range(later)
-                if instances[earlier].node == instance.node
-                or writes[earlier] & (reads[later] | writes[later])
-                or writes[later] & reads[earlier]
-            }
-        )
-    order: list[int] = []
-    waiting = list(range(len(instances)))
-    while waiting:
-        ready = [i for i in waiting if needs[i] <= set(order)]
-        following = [i for i in ready if order and order[-1] in needs[i]]
-        chosen = (following or ready)[0]
-        order.append(chosen)
-        waiting.remove(chosen)
-    return [instances[i] for i in order]
+        taken, words = self._bounded.enabled(missing, deadline) if missing else (set[str](), "")
+        return frozenset(seen | taken), "; ".join(filter(None, (self.walks.bound, words)))

@@ -1,14 +1,14 @@
 """Bounded model checking of a model with integers.
 
 Random executions and the native engine try only a small range of integers. Here they are unknowns
-of Z3, so a bug is found whichever values it needs. Depths grow in all instances in turn, with the
-smaller instances ahead. An execution is then given as few steps, and as small integers, as time
-allows, and replayed in the evaluator. With clocks, `phases` also looks for longer executions.
+of Z3, so a bug is found whichever values it needs. An execution is given as few steps, and as
+small integers, as time allows, and replayed in the evaluator. With clocks, `phases` also looks for
+longer executions.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from accordant.deadline import Deadline, OutOfTime
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Model, Ticked
+from accordant.modelcheck.bmc.driver import BoundedSearch, Turn
 from accordant.modelcheck.bmc.phases import Phases, broken, optional_steps
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
@@ -45,16 +46,17 @@ class BeyondLimits(OutOfTime):
     """There is no solution within the limits of the grounding, which the message names."""
 
 
-class SymbolicSearch:
-    """Questions about the executions of up to `steps` steps; they share their unrollings."""
+class SymbolicSearch(BoundedSearch):
+    """Unrolls formulas for Z3, one step per layer."""
 
-    def __init__(self, model: Model, ranks: Mapping[Scope, int], steps: int) -> None:
-        self._model, self._steps = model, steps
-        self._ranks: dict[Scope, int] = {}
+    _SHARES, _RETRIES = 2, False
+
+    def __init__(self, model: Model, ranks: Mapping[Scope, int], depth: int) -> None:
+        free: dict[Scope, int] = {}
         for scope, rank in ranks.items():
-            self._ranks.setdefault(with_free_parameters(model, scope), rank)
+            free.setdefault(with_free_parameters(model, scope), rank)
+        super().__init__(model, free, depth)
         self._unrollings: dict[Scope, SymbolicUnrolling] = {}
-        self._clear: dict[str | None, dict[Scope, int]] = {}  # steps without a violation
         self._phases: dict[str | None, Phases] = {}
 
     def has_initial_state(self, scope: Scope, deadline: Deadline) -> bool:
@@ -69,13 +71,9 @@ class SymbolicSearch:
         return found
 
     def violation(self, name: str | None, deadline: Deadline) -> Reachable | None:
-        """Return an execution that breaks the property or assertion `name` (None: any).
-
-        Another call continues where this one ends. Raises `ReplayError` if the evaluator does not
-        agree with the solver.
-        """
+        """Return an execution that breaks a claim; with clocks, also try long ones."""
         if self._model.clocks is not None:
-            found = self._unrolled(
+            found = super().violation(
                 name, deadline.within(max(_QUICK_SECONDS, deadline.remaining / 8))
             )
             if found is not None or self.is_complete(name):
@@ -83,7 +81,7 @@ class SymbolicSearch:
             phases = self._phases.setdefault(name, Phases(self._model, self._ranks, name))
             if (long := phases.violation(deadline.within(deadline.remaining * 2 / 3))) is not None:
                 return self.simplified(name, *long)
-        return self._unrolled(name, deadline)
+        return super().violation(name, deadline)
 
     def simplified(self, name: str | None, scope: Scope, trace: Trace) -> Reachable:
         """Return a violation by a subsequence of a trace's actions, with round clock values.
@@ -107,55 +105,27 @@ class SymbolicSearch:
         names = (found for found in violations(self._model, trace) if name in (None, found))
         return self._reachable(min(names), scope, trace, f"with {scope.describe(self._model)}")
 
-    def _unrolled(self, name: str | None, deadline: Deadline) -> Reachable | None:
-        clear = self._clear.setdefault(name, {})
-        skipped: set[Scope] = set()
-        for scope, depth in self._turns(deadline):
-            if scope in skipped or depth <= clear.get(scope, -1):
-                continue
-            try:
-                share = deadline.within(max(1.0, deadline.remaining / 2))
-                unrolling = self._open(scope, share)
-                found = unrolling.circuit.solve(self._broken(unrolling, name, depth), share)
-            except OutOfTime:
-                skipped.add(scope)  # the smaller ones may still go further
-                continue
-            if found:
-                return self._simplest(unrolling, name, depth)
-            clear[scope] = depth
-        return None
-
-    def is_complete(self, name: str | None) -> bool:
-        """Whether the search for a violation has reached its bounds in every instance."""
-        return all(self._clear.get(name, {}).get(scope) == self._steps for scope in self._ranks)
+    def _violates(self, scope: Scope, name: str | None, depth: int, deadline: Deadline) -> bool:
+        unrolling = self._open(scope, deadline)
+        return unrolling.circuit.solve(self._broken(unrolling, name, depth), deadline)
 
     def describe(self, name: str | None) -> str:
         """Return in words how far the search for a violation has gone; empty if nowhere."""
-        return self._words(self._clear.get(name, {}))
+        return self._describe_depths(self._clear.get(name, {}))
 
-    def enabled(self, names: set[str], deadline: Deadline) -> tuple[set[str], str]:
-        """Return those actions that some execution takes, and in words how far it looked."""
-        missing, skipped = set(names), set[Scope]()
-        looked: dict[Scope, int] = {}
-        for scope, depth in self._turns(deadline):
-            if not missing:
-                break
-            if scope in skipped or not depth:
-                continue
-            try:
-                share = deadline.within(max(1.0, deadline.remaining / 3))
-                unrolling = self._open(scope, share)
-                circuit, layers = unrolling.circuit, [unrolling.layer(i) for i in range(depth)]
-                while circuit.solve(
-                    [circuit.disjunction(one.fires[n] for one in layers for n in missing)], share
-                ):
-                    missing -= {step.action.name for one in layers if (step := one.step())}
-                looked[scope] = depth
-            except OutOfTime:
-                skipped.add(scope)
-        return names - missing, self._words(looked)
+    def _taken(
+        self, scope: Scope, depth: int, names: Collection[str], deadline: Deadline
+    ) -> Iterator[str]:
+        unrolling, missing = self._open(scope, deadline), set(names)
+        circuit, layers = unrolling.circuit, [unrolling.layer(i) for i in range(depth)]
+        while circuit.solve(
+            [circuit.disjunction(one.fires[n] for one in layers for n in missing)], deadline
+        ):
+            taken = missing & {step.action.name for one in layers if (step := one.step())}
+            missing -= taken
+            yield from taken
 
-    def _words(self, depths: Mapping[Scope, int]) -> str:
+    def _describe_depths(self, depths: Mapping[Scope, int]) -> str:
         parts = [
             f"up to {depth} steps with {scope.describe(self._model)}"
             for scope, depth in depths.items()
@@ -167,16 +137,17 @@ class SymbolicSearch:
         """Return in words which integers, lists and maps the search has covered."""
         return _covered(self._unrollings[scope] for scope in scopes)
 
-    def _turns(self, deadline: Deadline) -> Iterator[tuple[Scope, int]]:
-        """Yield instances and depths until the deadline. Beyond six, depths go in twos."""
-        last = self._steps + _HEAD_START * max(self._ranks.values(), default=0)
+    def _enabling_turns(self) -> Iterator[Turn]:
+        return ((scope, depth) for scope, depth in self._turns() if depth)
+
+    def _turns(self) -> Iterator[Turn]:
+        """Yield instances and depths. Beyond six, depths go in twos."""
+        last = self._depth + _HEAD_START * max(self._ranks.values(), default=0)
         for turn in range(last + 1):
             for scope, rank in self._ranks.items():
                 depth = turn - _HEAD_START * rank
-                if deadline.remaining <= 0:
-                    return
-                if depth == self._steps or (
-                    0 <= depth < self._steps and (depth < 6 or depth % 2 == 0)
+                if depth == self._depth or (
+                    0 <= depth < self._depth and (depth < 6 or depth % 2 == 0)
                 ):
                     yield scope, depth
 
@@ -195,8 +166,10 @@ class SymbolicSearch:
             cases.append(circuit.conjunction((unrolling.layer(number).fails(name), *later)))
         return [circuit.disjunction(cases)]
 
-    def _simplest(self, unrolling: SymbolicUnrolling, name: str | None, depth: int) -> Reachable:
-        """Minimise the execution in the last solution, and replay it."""
+    def _shortest(
+        self, scope: Scope, name: str | None, depth: int, deadline: Deadline
+    ) -> Reachable:
+        unrolling = self._unrollings[scope]
         circuit = unrolling.circuit
         unrolling.deadline = Deadline(None)  # the formula is grounded already
         kept = self._broken(unrolling, name, depth)
