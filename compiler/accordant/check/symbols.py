@@ -6,18 +6,17 @@ and the like, then variables, then definitions.
 
 from __future__ import annotations
 
-from collections import ChainMap
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import count
 
 from accordant.check import checked
 from accordant.check.bindings import Scope
+from accordant.check.channels import Traffic
 from accordant.check.declarations import Declarations, Routine, kind_of
 from accordant.check.mode import Mode
 from accordant.check.resolve import Types
 from accordant.check.suggestions import suggest_or_list
-from accordant.check.traffic import Traffic
 from accordant.check.types import EnumType, RoleType
 from accordant.diagnostics import Code, Diagnostic, Diagnostics, Label, Severity, Span
 from accordant.syntax import tree
@@ -72,11 +71,14 @@ class Symbols:
 
     def scope(self, role: RoleType | None) -> Scope:
         """Return an empty scope in a handler of `role`, or in a property."""
-        own: dict[str, tuple[Span, str]] = {}
-        if role is not None:
-            for name, variable in self.variables.get(role.name, {}).items():
-                own[name] = (variable.span, f"a variable of {role.name}")
-        return Scope(self.numbers, ChainMap(own, self._outer()), self.declarations.uses)
+        own = {} if role is None else self.variables.get(role.name, {})
+
+        def outer(name: str) -> tuple[Span, str] | None:
+            if role is not None and name in own:
+                return own[name].span, f"a variable of {role.name}"
+            return self._outer().get(name)
+
+        return Scope(self.numbers, outer, self.declarations.uses)
 
     def _outer(self) -> dict[str, tuple[Span, str]]:
         """Return what is known everywhere, with its place and what it is."""
