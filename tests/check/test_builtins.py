@@ -39,7 +39,6 @@ invariant natural: forall n: Node: n.term >= 0
 invariant past: forall n: Node, t: int: output Elected(t) at n implies t <= n.term
 """
 EXAMPLES = "".join(f"safety {name}_example: {b.example}\n" for name, b in BUILTINS.items())
-UNDECIDED = ("list",)  # the interpreter has no rule for these, and says so
 
 
 def source(claims: str) -> Source:
@@ -54,10 +53,10 @@ def test_the_examples_are_proved() -> None:
 
 def test_the_interpreter_finds_the_examples_true() -> None:
     found = search(Machine(Spec(source(EXAMPLES))))
-    assert (found.violation, set(found.undecided)) == (None, {f"{n}_example" for n in UNDECIDED})
+    assert (found.violation, found.undecided) == (None, {})
 
 
-@pytest.mark.parametrize("name", [name for name in BUILTINS if name not in UNDECIDED])
+@pytest.mark.parametrize("name", BUILTINS)
 def test_the_interpreter_finds_a_negated_example_false(name: str) -> None:
     negated = source(f"safety negated: not ({BUILTINS[name].example})\n")
     assert search(Machine(Spec(negated))).violation is not None

@@ -147,6 +147,9 @@ def _builtin(node: tree.CallExpression, scope: Scope, expected: Type) -> Code:
         case "set" | "range":
             items = elements(first if name == "set" else node, scope, inside(expected, "set"))
             return combined(set_of(items.type.parts[0]), frozenset, items)
+        case "list":
+            items = elements(first, scope, inside(expected, "list"))
+            return combined(items.type, tuple, items)
         case "is_prefix":
             return scope.defined(combined(BOOL, _is_prefix, *scope.alike(node.arguments)))
         case "deadline":
