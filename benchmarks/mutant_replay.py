@@ -21,9 +21,9 @@ from typing import Any, Final
 from unittest.mock import patch
 
 from accordant import library
+from accordant.testing.campaign import Plan, simulate_seed
 from accordant.translation.concrete import shown
 from accordant_runtime.load import load
-from accordant_runtime.simulation.campaign import Plan, simulate_seed
 
 from benchmarks.validation_mutants import Mutant, bundled, mutants
 

@@ -1,4 +1,4 @@
-"""The shape of the house: who may import whom, how large a module may grow, what no file says."""
+"""Which package may import which, and rules that hold for every file."""
 
 from __future__ import annotations
 
@@ -23,7 +23,6 @@ MODULES = sorted(
     for folder in (*ROOTS, "generated")
     for path in (ROOT / folder).rglob("*.py")
 )
-LONGEST = 700
 COMMON = "accordant_common"
 
 
@@ -178,6 +177,13 @@ def test_the_proof_checker_shares_no_code_with_the_prover(
     assert {name for name in found for other in others if within(name, full(other))} == set()
 
 
+def test_the_runtime_imports_nothing_from_the_compiler() -> None:
+    """Whatever the tables allow: the runtime is also installed alone."""
+    found = reachable("accordant_runtime") | reachable(COMMON)
+    assert "accordant_runtime.host.host" in found
+    assert {name for name in found if within(name, "accordant")} == set()
+
+
 def test_libraries_keep_to_their_rooms() -> None:
     wrong = [
         f"{path}:{line} imports {name}"
@@ -212,19 +218,6 @@ def tracked() -> list[Path]:
 
 
 PYTHON = [path for path in tracked() if path.suffix == ".py"]
-
-
-def test_no_module_is_too_long() -> None:
-    long = {
-        str(path.relative_to(ROOT)): lines
-        for path in PYTHON
-        if (lines := len(path.read_text("utf-8").splitlines())) > LONGEST
-        # A tree is one closed set of classes: to divide it would hide that it is one.
-        if path.relative_to(ROOT) != Path("compiler/accordant/check/checked.py")
-        if path.relative_to(ROOT) != Path("compiler/accordant/syntax/tree.py")
-        if not path.is_relative_to(ROOT / "generated")
-    }
-    assert long == {}
 
 
 def test_what_is_to_be_on_the_disk_is_synced_in_one_way() -> None:

@@ -5,7 +5,7 @@ accordant simulate two_phase_commit --play Participant=participant.py:Participan
 
 from typing import Any
 
-from accordant_runtime.playing import Context
+from accordant.testing.model_based import Context
 
 
 class Participant:

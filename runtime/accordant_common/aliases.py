@@ -9,6 +9,8 @@ from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 
+from accordant_common.lazy import import_for
+
 PACKAGES = {"compiler": "accordant", "runtime": "accordant_runtime"}
 
 # From package to package, the modules that have moved: `name`, or `former=present`.
@@ -81,9 +83,15 @@ _MOVES = {
     ("accordant.formats", "accordant.report.ci"): "annotations junit outcome sarif",
     ("accordant.page", "accordant.report.html"): "document executions write",
     ("accordant_runtime", "accordant_runtime.simulation"): (
-        "byzantine campaign faults mishaps=fault_injection network observer record "
-        "replay shrink simulator testing transcript virtual=world workload"
+        "byzantine faults mishaps=fault_injection network observer record "
+        "replay shrink simulator transcript virtual=world workload"
     ),
+    ("accordant_runtime", "accordant"): "checking=conformance",
+    ("accordant_runtime", "accordant.testing"): (
+        "campaign playing=model_based testing=state_machine"
+    ),
+    ("accordant_runtime.simulation", "accordant.testing"): "campaign testing=state_machine",
+    ("accordant_runtime.cluster", "accordant.testing"): "torture",
     ("accordant_runtime", "accordant_common"): "texts=text_files processes old_names=aliases",
     ("accordant_runtime.kv", "accordant_runtime.replicated"): (
         "batch clock disk expirations pace parts slices submissions waiting"
@@ -124,7 +132,7 @@ class _Alias:
         self._present = present
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
-        module = import_module(self._present)
+        module = import_for(spec.name, self._present)
         if spec.name in _DISSOLVED:
             former = _FormerPackage(spec.name)
             vars(former).update({k: v for k, v in vars(module).items() if k.isupper()}, __path__=[])
@@ -144,12 +152,14 @@ class _Finder:
     def find_spec(name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         if present := MOVED.get(name) or _DISSOLVED.get(name):
             return _alias(name, present)
-        top, _, rest = name.partition(".")
-        if top not in PACKAGES or not rest:
+        parent, _, last = name.rpartition(".")
+        package = getattr(sys.modules.get(parent), "__name__", parent)
+        if package == parent:
             return None
-        parent = name.rpartition(".")[0]
-        is_alias = getattr(sys.modules.get(parent), "__name__", parent) != parent
-        return find(name) if is_alias else None
+        if name.partition(".")[0] in PACKAGES:
+            return find(name)
+        moved = package.partition(".")[0] in PACKAGES.values()  # with all of its modules
+        return _existing(name, f"{package}.{last}") if moved else None
 
 
 def install() -> None:
@@ -161,14 +171,17 @@ def install() -> None:
 
 def find(name: str) -> ModuleSpec | None:
     """Return how to import a name in `compiler` or `runtime`; None if it is not ours."""
-    from importlib.util import find_spec
-
     top, dot, rest = name.partition(".")
     package = sys.modules.get(top)
     if dot and getattr(package, "__file__", None) and getattr(package, "__name__", "") == top:
         return None  # the user's own package; a plain folder has no file
     install()
-    present = PACKAGES[top] + dot + rest
+    return _existing(name, PACKAGES[top] + dot + rest)
+
+
+def _existing(name: str, present: str) -> ModuleSpec | None:
+    from importlib.util import find_spec
+
     try:
         return find_spec(present) and _alias(name, present)
     except ModuleNotFoundError:

@@ -1,6 +1,8 @@
+from accordant.conformance import Monitor, Violation
+from accordant.testing.campaign import Plan, run_campaign
+from accordant.testing.state_machine import protocol_machine
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.checking import Monitor, Violation
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import Driver, NodeDown, Told
 from accordant_runtime.cluster.errors import ClusterFailure
@@ -28,13 +30,11 @@ from accordant_runtime.payloads import PayloadError
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.schedule import dumps as dump_schedule
 from accordant_runtime.schedule import loads as load_schedule
-from accordant_runtime.simulation.campaign import Plan, run_campaign
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, NO_FAULTS, Faults
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.simulation.replay import replay as replay_schedule
 from accordant_runtime.simulation.shrink import shrink as shrink_schedule
 from accordant_runtime.simulation.simulator import Run, simulate
-from accordant_runtime.simulation.testing import protocol_machine
 from accordant_runtime.storage.directory import StorageError, sync_directory
 from accordant_runtime.wire.calls import (
     AccessDenied,

@@ -42,6 +42,20 @@ def test_a_former_path_is_the_same_module():
         assert import_module(former).__spec__.name == present
 
 
+@pytest.mark.parametrize("top", ["accordant_runtime", "runtime"])
+def test_a_package_that_moved_takes_its_modules_along(top):
+    program = f"""
+import {top}.checking.logs.check as former, accordant.conformance.logs.check as present
+from {top}.playing import Context, directed
+import accordant.testing
+assert former is present and Context is accordant.testing.Context
+assert directed.__name__ == "accordant.testing.model_based.directed"
+import {top}.checking.nothing
+"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
+    assert done.stderr.endswith(f"No module named '{top}.checking.nothing'\n")
+
+
 def test_former_packages_do_not_hide_the_functions():
     program = """
 import accordant.explore.scope, accordant.infer.find, compiler.explore.scope, runtime.faults

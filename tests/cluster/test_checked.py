@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from accordant.conformance import Monitor
 from accordant.pytest_plugin.fixtures import Runner
-from accordant_runtime.checking import Monitor
 from accordant_runtime.cluster import ClusterFailure, Driver, SimulatedCluster
 
 from tests.command.running import run

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.checking.recorded import read_recording, trace_files
+from accordant.conformance.recorded import read_recording, trace_files
 from accordant_runtime.cluster import Cluster, ClusterFailure, NodeDown
 from accordant_runtime.codec import Codec
 from accordant_runtime.host.certificates import make_authority, make_node

@@ -36,7 +36,7 @@ def test_every_fault_is_undone(tmp_path: Path) -> None:
 
 
 def test_a_node_that_dies_by_itself_is_a_finding(tmp_path: Path) -> None:
-    from accordant_runtime.cluster.torture import TortureOptions, torture
+    from accordant.testing.torture import TortureOptions, torture
 
     options = TortureOptions(seconds=3, application="tests.cluster.broken:dying")
     options = replace(options, interval=0.2, length=0.2, faults=("pause",))

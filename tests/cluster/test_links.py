@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from accordant.conformance.trace import Conforms, Deviates
 from accordant.pytest_plugin.fixtures import Runner
-from accordant_runtime.checking.trace import Conforms, Deviates
+from accordant.testing.torture import TortureOptions, judge_trace, torture_randomly
 from accordant_runtime.cluster import Cluster
 from accordant_runtime.cluster.clients import LoadOptions
-from accordant_runtime.cluster.torture import TortureOptions, judge_trace, torture_randomly
 from accordant_runtime.load import load
 
 from tests.command.running import run

@@ -7,11 +7,11 @@ import shutil
 from pathlib import Path
 
 import pytest
+from accordant.testing.torture import APPLICATION, TortureOptions, judge_history, torture
 from accordant_runtime.cluster import Cluster
 from accordant_runtime.cluster.clients import Load, LoadOptions
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.replacement import replace
-from accordant_runtime.cluster.torture import APPLICATION, TortureOptions, judge_history, torture
 from accordant_runtime.load import locate
 
 

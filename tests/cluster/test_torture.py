@@ -9,16 +9,16 @@ from pathlib import Path
 
 import pytest
 from accordant.api.modules import module_of
+from accordant.conformance.trace import Conforms, Deviates
 from accordant.frontend import Compiled, compile_file
-from accordant_runtime.checking.trace import Conforms, Deviates
-from accordant_runtime.cluster.clients import LoadOptions
-from accordant_runtime.cluster.torture import (
+from accordant.testing.torture import (
     Result,
     TortureOptions,
     judge_history,
     judge_trace,
     torture,
 )
+from accordant_runtime.cluster.clients import LoadOptions
 from accordant_runtime.history.check import Illegal, Linearizable
 
 from tests.cluster import broken

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from accordant.inference.find import Found
-from accordant_runtime.cluster.torture import Result as Tortured
+from accordant.testing.torture import Result as Tortured
 from accordant_runtime.history.check import Linearizable, Unknown
 
 from tests.command.running import ONCE, Result, run

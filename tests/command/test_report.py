@@ -14,8 +14,8 @@ from accordant.api import proof
 from accordant.model.system import Model
 from accordant.report.html.document import ABSENT
 from accordant.report.html.traces import torture_part
+from accordant.testing import torture
 from accordant.verdict import Report, Result
-from accordant_runtime.cluster import torture
 from accordant_runtime.history.check import Linearizable
 
 from tests.command.running import ROOT, run

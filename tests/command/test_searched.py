@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 from accordant.api.model_search import missed, shortened
+from accordant.conformance import Violation
 from accordant.diagnostics import Source
 from accordant.emit.module import emit
 from accordant.frontend import Compiled, compile_source
-from accordant_runtime.checking import Violation
+from accordant.testing.campaign import Plan, Reproduced, run_campaign
 from accordant_runtime.contract import Module
 from accordant_runtime.load import load
 from accordant_runtime.schedule import loads
-from accordant_runtime.simulation.campaign import Plan, Reproduced, run_campaign
 from accordant_runtime.simulation.faults import PRESETS
 from accordant_runtime.simulation.shrink import Shrunk
 

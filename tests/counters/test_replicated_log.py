@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 from accordant.api.modules import module_of
 from accordant.api.schedules import schedule_of
+from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.model.term import Sort
 from accordant.prove.verify import VerifyOptions, verify
+from accordant.testing.campaign import Plan, run_campaign
 from accordant.verdict import Reachable
-from accordant_runtime.checking import Monitor
 from accordant_runtime.schedule import dumps, loads
-from accordant_runtime.simulation.campaign import Plan, run_campaign
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.simulator import simulate
 

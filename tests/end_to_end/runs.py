@@ -6,10 +6,10 @@ from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from accordant.conformance import CheckingError, Monitor
+from accordant.conformance.monitor import trigger_name
 from accordant.model.system import Action, Model
 from accordant.model.term import Var
-from accordant_runtime.checking import CheckingError, Monitor
-from accordant_runtime.checking.monitor import trigger_name
 from accordant_runtime.contract import Role
 from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.simulation.simulator import simulate

@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from accordant_runtime.checking import Monitor
+from accordant.conformance import Monitor
 from accordant_runtime.constants import draw_cluster
 from accordant_runtime.contract import Module, shared_fields
 from accordant_runtime.membership import ClusterError, make_cluster

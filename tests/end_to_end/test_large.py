@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
+from accordant.conformance import Monitor
 from accordant.diagnostics import SpecError
-from accordant_runtime.checking import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 

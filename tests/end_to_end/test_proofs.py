@@ -11,6 +11,7 @@ from random import Random
 
 import pytest
 from accordant.api.schedules import schedule_of
+from accordant.conformance import Monitor
 from accordant.finite.evaluate import evaluate
 from accordant.finite.successors import machine
 from accordant.model.substitute import bound_variables
@@ -20,7 +21,6 @@ from accordant.modelcheck.replay import is_initial
 from accordant.modelcheck.replay import replay as take_again
 from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import Reachable, Refuted, Report
-from accordant_runtime.checking import Monitor
 from accordant_runtime.simulation.replay import replay as run
 
 from tests.end_to_end.compiling import Built, build

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 from accordant.api.schedules import schedule_of
+from accordant.conformance import Monitor
 from accordant.modelcheck.scenarios.search import decide
 from accordant.verdict import Reachable
-from accordant_runtime.checking import Monitor
 from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import replay
 

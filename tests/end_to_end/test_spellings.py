@@ -5,7 +5,7 @@ from __future__ import annotations
 from textwrap import indent
 
 import pytest
-from accordant_runtime.checking import Monitor
+from accordant.conformance import Monitor
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate

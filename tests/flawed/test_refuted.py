@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from accordant.api.schedules import schedule_of
 from accordant.cache import Cache
+from accordant.conformance import Monitor
 from accordant.model.system import Model
 from accordant.modelcheck.search import Search, SearchOptions
 from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import PropertyResult, Reachable
-from accordant_runtime.checking import Monitor
 from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import replay
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from accordant.conformance import Monitor
 from accordant.emit import emit
-from accordant_runtime.checking import Monitor
+from accordant.testing.campaign import Plan, reproduce, run_campaign
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import dumps, loads
-from accordant_runtime.simulation.campaign import Plan, reproduce, run_campaign
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.simulator import simulate
 

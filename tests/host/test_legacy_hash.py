@@ -5,8 +5,8 @@ import io
 from contextlib import closing
 
 import pytest
+from accordant.conformance.recorded import TraceError, read_recording, trace_files
 from accordant.frontend import is_built_from
-from accordant_runtime.checking.recorded import TraceError, read_recording, trace_files
 from accordant_runtime.host.host import Host
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.membership import make_cluster

@@ -4,8 +4,8 @@ import asyncio
 from contextlib import suppress
 
 import pytest
+from accordant.conformance import Monitor
 from accordant.emit import emit
-from accordant_runtime.checking import Monitor
 from accordant_runtime.host.host import TAKEN, Host, HostError
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.replay import replay

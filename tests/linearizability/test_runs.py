@@ -10,8 +10,8 @@ from typing import Any
 import accordant as api
 import pytest
 from accordant.api.modules import module_of
+from accordant.conformance import objects
 from accordant.pytest_plugin.fixtures import Runner
-from accordant_runtime.checking import objects
 from accordant_runtime.cluster import Driver
 from accordant_runtime.history.check import Bounds
 from accordant_runtime.host.trace import Trace

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant_runtime.checking.logs.rotation import listing
+from accordant.conformance.logs.rotation import listing
 
 from benchmarks.logs import ORDERS
 from tests.command.running import run

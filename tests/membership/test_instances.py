@@ -9,6 +9,7 @@ from operator import eq, ge, gt, le, lt, ne
 from typing import Any
 
 import pytest
+from accordant.conformance import Monitor
 from accordant.finite.compiled import compile_formula
 from accordant.finite.evaluate import evaluate
 from accordant.finite.relative import Pairs
@@ -18,7 +19,6 @@ from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
 from accordant.modelcheck.initial_states import are_all, starts
 from accordant.native.symmetry import symmetric_sorts
-from accordant_runtime.checking import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 

@@ -9,8 +9,8 @@ import accordant
 import pytest
 from accordant.command.main import main
 from accordant.emit import emit
+from accordant.testing.model_based import directed, monitor
 from accordant_runtime.cluster.errors import ClusterFailure
-from accordant_runtime.playing import directed, monitor
 from accordant_runtime.step import Crash
 
 from examples.two_phase_commit.participant import Participant
@@ -184,7 +184,7 @@ def test_no_hidden_pick_explains_a_lost_write(tickets):
 
 def test_a_search_that_runs_out_is_unknown(tickets, monkeypatch):
     monkeypatch.setattr(monitor, "SEARCH", 0)
-    monkeypatch.setattr("accordant_runtime.playing.campaign.SEARCH", 0)
+    monkeypatch.setattr("accordant.testing.model_based.campaign.SEARCH", 0)
     result = accordant.simulate(tickets, play={"Clerk": Clerk}, seeds=1, steps=30)
     assert (result.status, result.exit_code, result.violation) == ("unknown", 3, None)
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant_runtime.playing import directed
+from accordant.testing.model_based import directed
 
 from tests.playing.wrapped import Wrapped
 

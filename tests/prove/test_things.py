@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import combinations
 
 import pytest
+from accordant.conformance import Monitor
 from accordant.finite.evaluate import evaluate
 from accordant.finite.listed import listed
 from accordant.finite.structure import Structure
@@ -14,7 +15,6 @@ from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.facts import prove_facts
 from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import FactProved, FactRefuted, FactResult, Obligation, Unknown
-from accordant_runtime.checking import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 

@@ -8,8 +8,8 @@ from random import Random
 from typing import Any
 
 import pytest
+from accordant.conformance import Monitor
 from accordant.prove.verify import VerifyOptions, verify
-from accordant_runtime.checking import Monitor
 from accordant_runtime.constants import broken_assumptions, draw_constants
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.membership import ClusterError, make_cluster

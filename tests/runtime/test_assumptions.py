@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from accordant.api.modules import module_of
+from accordant.conformance import Monitor
 from accordant.frontend import compile_file
-from accordant_runtime.checking import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 from accordant_runtime.step import Crash, Recover, Restart, Timeout

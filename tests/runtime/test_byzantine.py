@@ -6,14 +6,14 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from accordant_runtime.checking import Monitor
-from accordant_runtime.checking.requests import Possible
+from accordant.conformance import Monitor
+from accordant.conformance.requests import Possible
+from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import ScheduleError, dumps, loads, schedule_for
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, NO_FAULTS
 from accordant_runtime.simulation.replay import ReplayError, replay
 from accordant_runtime.simulation.simulator import Run, simulate
-from accordant_runtime.simulation.testing import protocol_machine
 from accordant_runtime.step import Deliver, Forge
 from hypothesis.stateful import run_state_machine_as_test
 

@@ -6,16 +6,16 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from accordant_runtime.load import LoadError, load
-from accordant_runtime.membership import ClusterError
-from accordant_runtime.schedule import dumps, loads
-from accordant_runtime.simulation.campaign import (
+from accordant.testing.campaign import (
     CampaignResult,
     Plan,
     Progress,
     reproduce,
     run_campaign,
 )
+from accordant_runtime.load import LoadError, load
+from accordant_runtime.membership import ClusterError
+from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import replay
 
 from tests.runtime.building import SPECS, TWO_PHASE_COMMIT, model_of, module_path

@@ -9,16 +9,16 @@ from itertools import pairwise
 
 import pytest
 from accordant.api.schedules import schedule_of
+from accordant.conformance import Monitor
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
-from accordant_runtime.checking import Monitor
+from accordant.testing.campaign import Plan, reproduce
+from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.contract import NANOSECONDS
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import ScheduleError, dumps, loads, schedule_for
-from accordant_runtime.simulation.campaign import Plan, reproduce
 from accordant_runtime.simulation.record import Taken
 from accordant_runtime.simulation.replay import ReplayError, replay
 from accordant_runtime.simulation.simulator import simulate
-from accordant_runtime.simulation.testing import protocol_machine
 from accordant_runtime.step import Crash, Request, Restart, Tick, Timeout
 from hypothesis import settings
 from hypothesis.stateful import run_state_machine_as_test

@@ -6,9 +6,9 @@ import json
 from typing import Any
 
 import pytest
+from accordant.testing.state_machine import values
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.payloads import unpack
-from accordant_runtime.simulation.testing import values
 from accordant_runtime.types import OpaqueShape
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 from accordant.api.schedules import schedule_of
+from accordant.conformance import Monitor
 from accordant.prove.verify import verify
 from accordant.verdict import Reachable
-from accordant_runtime.checking import Monitor
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.schedule import dumps, loads

@@ -12,14 +12,14 @@ from typing import Any
 
 import msgspec
 import pytest
+from accordant.testing.campaign import Plan, reproduce, run_campaign
+from accordant.testing.state_machine import values
 from accordant_runtime.cluster.disk import written
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.draw import Pool, drawer
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import decode_constants
 from accordant_runtime.host.requests import Requests
-from accordant_runtime.simulation.campaign import Plan, reproduce, run_campaign
-from accordant_runtime.simulation.testing import values
 from accordant_runtime.step import Request
 from accordant_runtime.storage.store import LOG, Identity, SqliteStore
 from accordant_runtime.storage.values import ValueCodec

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from accordant.conformance import Monitor
 from accordant.pytest_plugin.runners import run_on_simulator
-from accordant_runtime.checking import Monitor
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.step import Deliver
 

@@ -7,8 +7,8 @@ from contextlib import suppress
 from itertools import islice
 
 import pytest
+from accordant.conformance import CheckingError, Monitor
 from accordant.finite.incremental import Properties
-from accordant_runtime.checking import CheckingError, Monitor
 from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.simulation.simulator import simulate
 

@@ -6,14 +6,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.checking import Monitor
+from accordant.conformance import Monitor
+from accordant.testing.campaign import Plan, attempt_for, reproduce, run_campaign
+from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import schedule_for
-from accordant_runtime.simulation.campaign import Plan, attempt_for, reproduce, run_campaign
 from accordant_runtime.simulation.shrink import shrink
 from accordant_runtime.simulation.shrink_integers import shrink_integers
 from accordant_runtime.simulation.simulator import simulate
-from accordant_runtime.simulation.testing import protocol_machine
 from accordant_runtime.step import Deliver, Request
 from accordant_runtime.types import Types
 from hypothesis import Phase, settings

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 from accordant.api.schedules import schedule_of
+from accordant.conformance import Monitor
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
-from accordant_runtime.checking import Monitor
+from accordant.testing.campaign import Plan, reproduce
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import schedule_for
-from accordant_runtime.simulation.campaign import Plan, reproduce
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS
 from accordant_runtime.simulation.record import Taken
 from accordant_runtime.simulation.replay import ReplayError, replay

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from accordant_runtime.checking import Monitor
+from accordant.conformance import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 

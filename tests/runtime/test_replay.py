@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.checking import Monitor
+from accordant.conformance import Monitor
 from accordant_runtime.contract import Module
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import Schedule, loads, schedule_for

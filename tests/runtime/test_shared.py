@@ -7,8 +7,8 @@ from random import Random
 import accordant
 import pytest
 from accordant.api.schedules import schedule_of
+from accordant.conformance import Monitor
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
-from accordant_runtime.checking import Monitor
 from accordant_runtime.codec import CodecError
 from accordant_runtime.constants import broken_assumptions, draw_cluster
 from accordant_runtime.membership import ClusterError, make_cluster

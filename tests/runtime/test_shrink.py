@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from accordant_runtime.checking import Monitor
+from accordant.conformance import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import Schedule, schedule_for
 from accordant_runtime.simulation.faults import NO_FAULTS

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.membership import make_cluster
-from accordant_runtime.simulation.testing import protocol_machine
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 

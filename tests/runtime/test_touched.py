@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.checking import Monitor
-from accordant_runtime.checking import monitor as monitoring
-from accordant_runtime.checking.changes import Tracker
-from accordant_runtime.checking.touched import Touched, TouchedInside
+from accordant.conformance import Monitor
+from accordant.conformance import monitor as monitoring
+from accordant.conformance.changes import Tracker
+from accordant.conformance.touched import Touched, TouchedInside
 from accordant_runtime.membership import make_cluster, nodes
 from accordant_runtime.node import Node
 from accordant_runtime.simulation.simulator import simulate

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.checking import Monitor
-from accordant_runtime.checking.recorded import TraceError, read_recording, trace_files
-from accordant_runtime.checking.slice import steps_only
-from accordant_runtime.checking.trace import (
+from accordant.conformance import Monitor
+from accordant.conformance.recorded import TraceError, read_recording, trace_files
+from accordant.conformance.slice import steps_only
+from accordant.conformance.trace import (
     Conforms,
     Deviates,
     TraceOptions,

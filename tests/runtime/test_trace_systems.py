@@ -4,8 +4,8 @@ import json
 from pathlib import Path
 
 import pytest
-from accordant_runtime.checking import Monitor
-from accordant_runtime.checking.trace import Conforms, Deviates, TraceOptions
+from accordant.conformance import Monitor
+from accordant.conformance.trace import Conforms, Deviates, TraceOptions
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 from accordant_runtime.step import Deliver, Request

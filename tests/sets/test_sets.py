@@ -9,6 +9,7 @@ from random import Random
 import pytest
 from accordant.api.modules import module_of
 from accordant.api.schedules import schedule_of
+from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.finite.rigid import all_sets, rigid_structure, sized_carriers
 from accordant.finite.structure import Structure
@@ -19,7 +20,6 @@ from accordant.modelcheck.liveness.possible import decide
 from accordant.prove.verify import VerifyOptions, verify
 from accordant.report.text.executions import trace_text
 from accordant.verdict import Possible, Reachable, Unknown
-from accordant_runtime.checking import Monitor
 from accordant_runtime.codec import Codec
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster

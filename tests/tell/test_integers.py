@@ -7,6 +7,7 @@ from typing import Any
 
 from accordant.api.modules import module_of
 from accordant.api.schedules import schedule_of
+from accordant.conformance import Monitor
 from accordant.diagnostics import Source
 from accordant.finite.successors import initial_structure, rigid_structure
 from accordant.frontend import compile_source
@@ -22,7 +23,6 @@ from accordant.report.text.executions import (
 )
 from accordant.report.text.scenario import scenario_text
 from accordant.verdict import Counterexample, Step, Trace
-from accordant_runtime.checking import Monitor
 from accordant_runtime.simulation.replay import replay as run
 
 SPEC = """\

@@ -12,11 +12,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from accordant_runtime.checking import CheckingError
-from accordant_runtime.checking.logs import check
-from accordant_runtime.checking.logs.files import LogError, Mapper, Reader, Record, is_native
-from accordant_runtime.checking.logs.nodes import Members
-from accordant_runtime.checking.logs.rotation import listing
 from accordant_runtime.codec import CodecError
 from accordant_runtime.constants import require_assumptions
 from accordant_runtime.contract import Module, NodeId, Role, shared_fields
@@ -35,6 +30,11 @@ from accordant.api.calls import Callback, PathLike
 from accordant.api.check_trace import TraceResult
 from accordant.api.modules import module_of
 from accordant.api.result import Views, joined
+from accordant.conformance import CheckingError
+from accordant.conformance.logs import check
+from accordant.conformance.logs.files import LogError, Mapper, Reader, Record, is_native
+from accordant.conformance.logs.nodes import Members
+from accordant.conformance.logs.rotation import listing
 from accordant.errors import UsageError
 from accordant.frontend import compile_file
 from accordant.report.ci.logs import log_outcomes

@@ -10,9 +10,6 @@ from functools import partial
 from pathlib import Path
 from typing import Literal
 
-from accordant_runtime.checking import CheckingError, trace
-from accordant_runtime.checking.logs.rotation import all_files
-from accordant_runtime.checking.recorded import TraceError, read_recording, trace_files
 from accordant_runtime.load import LoadError
 
 from accordant import library
@@ -22,6 +19,9 @@ from accordant.api.mixed import for_traces
 from accordant.api.modules import load, module_of
 from accordant.api.result import Result, Views, joined
 from accordant.api.verdicts import MODES, Mode, previous_of
+from accordant.conformance import CheckingError, trace
+from accordant.conformance.logs.rotation import all_files
+from accordant.conformance.recorded import TraceError, read_recording, trace_files
 from accordant.errors import UsageError
 from accordant.frontend import compile_file, is_built_from
 from accordant.report.ci.logs import left_out_outcomes

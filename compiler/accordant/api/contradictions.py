@@ -10,14 +10,14 @@ from __future__ import annotations
 
 from collections import Counter
 
-from accordant_runtime.checking import CheckingError, Monitor
-from accordant_runtime.checking.requests import PossibleRequests
 from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.simulation.faults import NO_FAULTS
 from accordant_runtime.simulation.simulator import simulate
 
 from accordant.api.modules import module_of
 from accordant.cache import Cache, key_of
+from accordant.conformance import CheckingError, Monitor
+from accordant.conformance.requests import PossibleRequests
 from accordant.frontend import Compiled
 from accordant.model.sorts import RoleSort
 from accordant.model.system import Action, Model, TimedOut

@@ -14,7 +14,6 @@ from hashlib import sha256
 from itertools import pairwise
 from pathlib import Path
 
-from accordant_runtime.checking.versions import incarnations
 from accordant_runtime.contract import Module
 from accordant_runtime.load import load, locate
 from accordant_runtime.schedule import Schedule
@@ -23,6 +22,7 @@ from accordant_runtime.versions import upgrades
 from accordant.api.upgrade_plan import Plan, plan_of
 from accordant.api.verdicts import MODES, Mode, Settings
 from accordant.api.versions import previous
+from accordant.conformance.versions import incarnations
 from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.emit.upgrades import legacy_hash

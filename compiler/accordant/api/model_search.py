@@ -11,17 +11,17 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
-from accordant_runtime.checking import Monitor, Violation
 from accordant_runtime.contract import Module
 from accordant_runtime.membership import by_role, make_cluster, parameters
 from accordant_runtime.schedule import Schedule
-from accordant_runtime.simulation.campaign import CampaignResult, Plan, Reproduced
 from accordant_runtime.simulation.faults import PRESETS
 from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.shrink import Shrunk
 
+from accordant.conformance import Monitor, Violation
 from accordant.model.system import Model
+from accordant.testing.campaign import CampaignResult, Plan, Reproduced
 
 _SHORTER: Final = 3.0
 """Seconds for a shorter way."""

@@ -11,21 +11,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from accordant_runtime.checking.coverage import Coverage, handlers, unfired
 from accordant_runtime.contract import Module
 from accordant_runtime.membership import by_role, make_cluster, parameters
-from accordant_runtime.playing.campaign import (
-    Played,
-    completed,
-    play_schedule,
-    play_seed,
-    shrunk,
-)
-from accordant_runtime.playing.cast import TIMEOUT, Cast, Player
-from accordant_runtime.playing.directed import directed
-from accordant_runtime.playing.monitor import PlayedMonitor
 from accordant_runtime.schedule import Schedule, dumps
-from accordant_runtime.simulation.campaign import Plan
 from accordant_runtime.step import Start
 
 from accordant.api.calls import Call
@@ -33,11 +21,23 @@ from accordant.api.overwriting import schedule_path
 from accordant.api.replay import SimulateResult, read_schedule
 from accordant.api.result import Views, joined
 from accordant.api.schedules import schedule_of
+from accordant.conformance.coverage import Coverage, handlers, unfired
 from accordant.model.system import Model
 from accordant.report.ci.outcome import Outcome
 from accordant.report.text.play import PlayReport, play_data, play_lines
 from accordant.report.text.plurals import plural
 from accordant.report.text.simulate import step_lines
+from accordant.testing.campaign import Plan
+from accordant.testing.model_based.campaign import (
+    Played,
+    completed,
+    play_schedule,
+    play_seed,
+    shrunk,
+)
+from accordant.testing.model_based.cast import TIMEOUT, Cast, Player
+from accordant.testing.model_based.directed import directed
+from accordant.testing.model_based.monitor import PlayedMonitor
 from accordant.verdict import Reachable, Trace
 
 _SCENARIO_SECONDS: Final = 5.0

@@ -9,13 +9,12 @@ from pathlib import Path
 from typing import Any, Literal, TypeAlias
 
 from accordant_common.text_files import TextError, read_data
-from accordant_runtime.checking import Monitor, Violation
 from accordant_runtime.contract import Module
 from accordant_runtime.schedule import Schedule, ScheduleError, loads
-from accordant_runtime.simulation.campaign import asserted
 from accordant_runtime.simulation.replay import Replay, ReplayError, replay
 
 from accordant.api.result import Result, Views, joined
+from accordant.conformance import Monitor, Violation
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
 from accordant.model.system import Model
@@ -23,6 +22,7 @@ from accordant.report.ci.outcome import Outcome
 from accordant.report.html.document import Part
 from accordant.report.json.simulate import violation_data
 from accordant.report.text.simulate import replay_lines, step_lines
+from accordant.testing.campaign import asserted
 
 Verdict: TypeAlias = Literal[
     "no violation", "violation", "nothing checked", "unknown", "unfinished"

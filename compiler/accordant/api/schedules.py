@@ -15,7 +15,6 @@ from functools import cached_property
 from itertools import islice, pairwise, permutations, product
 from typing import Any, assert_never, cast
 
-from accordant_runtime.checking.actions import field_shape, flat_shape
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import NANOSECONDS, Module
 from accordant_runtime.schedule import Schedule, encode_step, loads
@@ -23,6 +22,7 @@ from accordant_runtime.shared import SHARED, shared_constants
 from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.simulation.replay import ReplayError, replay
 
+from accordant.conformance.actions import field_shape, flat_shape
 from accordant.finite.evaluate import carrier
 from accordant.finite.naming import set_rows
 from accordant.finite.rigid import constants as rigid_constants

@@ -8,25 +8,12 @@ from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
-from accordant_runtime.checking import CheckingError
-from accordant_runtime.checking.coverage import unfired
 from accordant_runtime.codec import Json
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.load import LoadError, load, locate
 from accordant_runtime.membership import ClusterError, by_role, make_cluster, parameters
-from accordant_runtime.playing.connection import PlayError
 from accordant_runtime.schedule import Schedule, dumps
-from accordant_runtime.simulation.campaign import (
-    CampaignError,
-    CampaignResult,
-    Failure,
-    Plan,
-    Progress,
-    recorded,
-    reproduce,
-    run_campaign,
-)
 from accordant_runtime.simulation.faults import PRESETS
 from accordant_runtime.simulation.mixed import mixture_of
 
@@ -38,6 +25,8 @@ from accordant.api.overwriting import schedule_path
 from accordant.api.replay import SimulateResult, Verdict, run_schedule
 from accordant.api.result import UNFINISHED, Views, joined
 from accordant.api.verdicts import MODES, Mode, previous_of
+from accordant.conformance import CheckingError
+from accordant.conformance.coverage import unfired
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file, compile_spec_of
 from accordant.model.system import Model
@@ -51,11 +40,21 @@ from accordant.report.text.simulate import (
     step_lines,
     unchecked_lines,
 )
+from accordant.testing.campaign import (
+    CampaignError,
+    CampaignResult,
+    Failure,
+    Plan,
+    Progress,
+    recorded,
+    reproduce,
+    run_campaign,
+)
+from accordant.testing.model_based.connection import PlayError
 
 if TYPE_CHECKING:
-    from accordant_runtime.playing.cast import Player
-
     from accordant.api.mixed import Mixed
+    from accordant.testing.model_based.cast import Player
 
 _CHOICES = 32
 """How many different constants seeds have, where not all are allowed."""

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from accordant_runtime.checking.abstraction import CheckingError, Foreign
-from accordant_runtime.checking.stored import evaluate_stored
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.restarts import volatile_variables
 from accordant_runtime.host.upgrade import TYPES_ONLY, Preview, UpgradeRefused
 
+from accordant.conformance.abstraction import CheckingError, Foreign
+from accordant.conformance.stored import evaluate_stored
 from accordant.deadline import OutOfTime, limited
 from accordant.frontend import compile_spec_of
 

@@ -16,9 +16,6 @@ from pathlib import Path
 from tempfile import mkdtemp
 from typing import TYPE_CHECKING, Any, assert_never
 
-from accordant_runtime.checking import CheckingError
-from accordant_runtime.checking.recorded import TraceError, trace_files
-from accordant_runtime.checking.trace import Conforms, Deviates, Unfinished
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout, sizes
 from accordant_runtime.contract import Module
@@ -34,6 +31,9 @@ from accordant.api.modules import module_of
 from accordant.command.arguments import check_text
 from accordant.command.cluster import number_or_sizes
 from accordant.command.console import progress
+from accordant.conformance import CheckingError
+from accordant.conformance.recorded import TraceError, trace_files
+from accordant.conformance.trace import Conforms, Deviates, Unfinished
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_spec_of
 from accordant.report.html.document import Execution, Part
@@ -42,8 +42,9 @@ from accordant.report.text.plurals import plural
 from accordant.report.text.trace import verdict_lines
 
 if TYPE_CHECKING:
-    from accordant_runtime.cluster.torture import Result, TortureOptions
     from accordant_runtime.history.operation import Operation
+
+    from accordant.testing.torture import Result, TortureOptions
 
 EXITS: Mapping[str, int] = {"right": 0, "wrong": 1, "unknown": 3}
 _SHOWN = 5
@@ -153,7 +154,8 @@ def _is_random(module: Module, options: argparse.Namespace) -> bool:
 def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
     from accordant_runtime.cluster.clients import LoadOptions
     from accordant_runtime.cluster.nemesis import FAULTS
-    from accordant_runtime.cluster.torture import TortureOptions
+
+    from accordant.testing.torture import TortureOptions
 
     faults = FAULTS
     if options.faults is not None:
@@ -185,8 +187,9 @@ def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
 def _torture(
     options: argparse.Namespace, plan: TortureOptions, directory: Path, random: bool
 ) -> Result:
-    from accordant_runtime.cluster.torture import judge_history, torture, torture_randomly
     from accordant_runtime.cluster.view import happening_line
+
+    from accordant.testing.torture import judge_history, torture, torture_randomly
 
     async def run() -> tuple[Result, list[Operation]]:
         hooks: dict[str, Any] = {
@@ -237,9 +240,8 @@ def _check_trace(
 
     Return some of the steps if they are for a page.
     """
-    from accordant_runtime.cluster.torture import judge_trace
-
     from accordant.report.html.traces import Witness, recorded_execution
+    from accordant.testing.torture import judge_trace
 
     began = time.monotonic()
     with progress("steps", enabled=not options.json) as advance:

@@ -12,13 +12,13 @@ from accordant_common.errors import AccordantError
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.simulated import SimulatedCluster
 from accordant_runtime.contract import Message, NodeId
-from accordant_runtime.playing.cast import Cast, Player
-from accordant_runtime.playing.monitor import PlayedMonitor
 
 from accordant.api.calls import PathLike
 from accordant.api.replay import SimulateResult
 from accordant.api.simulate import simulate
 from accordant.model.system import Model
+from accordant.testing.model_based.cast import Cast, Player
+from accordant.testing.model_based.monitor import PlayedMonitor
 
 
 def run_model_based_test(

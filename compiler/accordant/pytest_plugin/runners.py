@@ -16,15 +16,6 @@ from pathlib import Path
 from typing import Any, Final, NoReturn, TypeAlias, assert_never
 
 import pytest
-from accordant_runtime.checking import CheckingError, Monitor
-from accordant_runtime.checking.recorded import TraceError, read_recording, trace_files
-from accordant_runtime.checking.trace import (
-    Conforms,
-    Deviates,
-    TraceOptions,
-    Unfinished,
-    check_trace,
-)
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.errors import Violated
 from accordant_runtime.cluster.simulated import SimulatedCluster
@@ -32,12 +23,19 @@ from accordant_runtime.cluster.simulated_upgrade import UpgradingCluster
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.contract import Module
 from accordant_runtime.load import LoadError, ModuleLike, load, locate
-from accordant_runtime.playing.cast import TIMEOUT, Cast, Player
-from accordant_runtime.playing.connection import PlayError
 
 from accordant.api.mixed import for_simulation, for_traces
 from accordant.api.upgrade_plan import Plan
 from accordant.check.imports import imported
+from accordant.conformance import CheckingError, Monitor
+from accordant.conformance.recorded import TraceError, read_recording, trace_files
+from accordant.conformance.trace import (
+    Conforms,
+    Deviates,
+    TraceOptions,
+    Unfinished,
+    check_trace,
+)
 from accordant.diagnostics import SpecError
 from accordant.diagnostics.render import render
 from accordant.errors import UsageError
@@ -46,6 +44,8 @@ from accordant.model.system import Model
 from accordant.pytest_plugin.played import PlayedCluster
 from accordant.report.text.trace import HEADLINES, why_unfinished
 from accordant.syntax import load as load_spec
+from accordant.testing.model_based.cast import TIMEOUT, Cast, Player
+from accordant.testing.model_based.connection import PlayError
 
 Body: TypeAlias = Callable[[Any], Awaitable[None]]
 

@@ -1,1 +1,1 @@
-"""The deterministic simulator: faults, schedules, replay, shrinking and campaigns."""
+"""The deterministic simulator: faults, schedules, replay and shrinking."""

@@ -2,8 +2,7 @@
 
 from collections.abc import Mapping
 
-from accordant_runtime.checking.logs.check import LogVerdict
-
+from accordant.conformance.logs.check import LogVerdict
 from accordant.report.ci.outcome import Outcome, Place, Result
 
 _RESULTS: Mapping[str, Result] = {"conforms": "passed", "deviates": "failed", "unknown": "unknown"}

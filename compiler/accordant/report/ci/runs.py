@@ -15,9 +15,8 @@ from accordant.report.ci.verify import moments, place_of, told
 from accordant.report.text.plurals import plural
 
 if TYPE_CHECKING:  # each command loads what it needs
-    from accordant_runtime.checking import Violation
-    from accordant_runtime.checking.trace import Conforms, Deviates, Unfinished
-
+    from accordant.conformance import Violation
+    from accordant.conformance.trace import Conforms, Deviates, Unfinished
     from accordant.inference.find import Found
     from accordant.modelcheck.explicit.exhaustive import Exploration
 
@@ -182,7 +181,7 @@ def of_trace(
     `why` says in a sentence what is wrong, or why nothing is known; `places` are those of the spec
     that a step does not fit. `properties`: whether any were evaluated.
     """
-    from accordant_runtime.checking.trace import Conforms, Deviates
+    from accordant.conformance.trace import Conforms, Deviates
 
     broken = None
     if isinstance(verdict, Deviates):

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import assert_never
 
-from accordant_runtime.cluster.torture import Result
 from accordant_runtime.history.check import Illegal, Linearizable, Unknown
 
 from accordant.frontend import Compiled
 from accordant.report.ci.outcome import Outcome
 from accordant.report.ci.trace import trace_outcomes
 from accordant.report.text.plurals import plural
+from accordant.testing.torture import Result
 
 
 def of_torture(path: str, result: Result, compiled: Compiled | None) -> Iterator[Outcome]:

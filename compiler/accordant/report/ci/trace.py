@@ -1,7 +1,6 @@
 """The verdict on a recorded run, as outcomes for CI."""
 
-from accordant_runtime.checking.trace import Deviates, TraceVerdict, Unfinished
-
+from accordant.conformance.trace import Deviates, TraceVerdict, Unfinished
 from accordant.frontend import Compiled
 from accordant.report.ci.outcome import Outcome
 from accordant.report.ci.runs import of_trace

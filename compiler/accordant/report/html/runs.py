@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, TypeAlias
 
-from accordant_runtime.checking import Monitor, Violation
-from accordant_runtime.checking.coverage import handlers
 from accordant_runtime.contract import Module
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.step import Tick
 
+from accordant.conformance import Monitor, Violation
+from accordant.conformance.coverage import handlers
 from accordant.frontend import Compiled
 from accordant.model.system import Model
 from accordant.report.html.document import Claim, Execution, Lines, Part, Spec, Tone

@@ -12,7 +12,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any, Final, assert_never
 
-from accordant_runtime.checking import Monitor
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Effects, Link, Message, Module, NodeId, Role, links
 from accordant_runtime.integers import show
@@ -30,6 +29,7 @@ from accordant_runtime.step import (
 )
 from accordant_runtime.step import Step as Taken
 
+from accordant.conformance import Monitor
 from accordant.report.html.document import ABSENT, Change, Execution, Kind, Lines, Step, Tone
 
 _LONGEST: Final = 240

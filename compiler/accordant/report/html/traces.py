@@ -7,12 +7,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from accordant_runtime.checking import Monitor
-from accordant_runtime.checking.trace import (
+from accordant.conformance import Monitor
+from accordant.conformance.trace import (
     Deviates,
     TraceVerdict,
 )
-
 from accordant.frontend import Compiled
 from accordant.report.html.document import Claim, Execution, Part, Picture, Tone
 from accordant.report.html.executions import interleaved
@@ -22,7 +21,7 @@ from accordant.report.text.deviations import places_in_spec
 from accordant.report.text.plurals import plural
 
 if TYPE_CHECKING:  # local clusters need POSIX, and `check-trace` does not
-    from accordant_runtime.cluster.torture import Result
+    from accordant.testing.torture import Result
 
 Data: TypeAlias = Mapping[str, Any]
 

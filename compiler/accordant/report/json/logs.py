@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from accordant_runtime.checking.logs.check import LogVerdict
-
+from accordant.conformance.logs.check import LogVerdict
 from accordant.model.system import Model
 from accordant.report.text.logs import unchecked
 

@@ -7,13 +7,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from accordant_runtime.checking import Violation
-from accordant_runtime.checking.coverage import handlers
 from accordant_runtime.contract import Module
 from accordant_runtime.schedule import dumps
-from accordant_runtime.simulation.campaign import CampaignResult, Failure
 
+from accordant.conformance import Violation
+from accordant.conformance.coverage import handlers
 from accordant.model.system import Model
+from accordant.testing.campaign import CampaignResult, Failure
 
 
 def campaign_data(

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any, assert_never
 
-from accordant_runtime.checking.trace import Conforms, Deviates, TraceVerdict, Unfinished
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Module
 from accordant_runtime.schedule import encode_step
 
+from accordant.conformance.trace import Conforms, Deviates, TraceVerdict, Unfinished
 from accordant.frontend import Compiled
 from accordant.report.text.deviations import places_in_spec
 

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant_runtime.checking.explain import Difference, Nearest
-from accordant_runtime.checking.trace import Deviates
-
 from accordant.check import checked
+from accordant.conformance.explain import Difference, Nearest
+from accordant.conformance.trace import Deviates
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled
 from accordant.model.text import show_term

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from accordant_runtime.checking.logs.check import LogVerdict
-
+from accordant.conformance.logs.check import LogVerdict
 from accordant.model.system import Model
 from accordant.model.term import TRUE
 from accordant.report.text.plurals import plural

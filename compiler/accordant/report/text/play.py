@@ -9,15 +9,15 @@ from pathlib import Path
 from typing import Any, Literal
 
 from accordant_runtime.contract import Module
-from accordant_runtime.playing.branches import Target
-from accordant_runtime.playing.campaign import Played
-from accordant_runtime.playing.directed import Directed
 from accordant_runtime.schedule import dumps
-from accordant_runtime.simulation.campaign import Plan
 
 from accordant.report.json.simulate import violation_data
 from accordant.report.text.plurals import plural
 from accordant.report.text.simulate import numbered, unchecked_lines
+from accordant.testing.campaign import Plan
+from accordant.testing.model_based.branches import Target
+from accordant.testing.model_based.campaign import Played
+from accordant.testing.model_based.directed import Directed
 
 
 @dataclass

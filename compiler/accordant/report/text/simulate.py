@@ -6,18 +6,18 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
-from accordant_runtime.checking import Violation
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import NANOSECONDS, Module, links
 from accordant_runtime.schedule import Schedule, encode_step
 from accordant_runtime.shared import encode_shared
-from accordant_runtime.simulation.campaign import CampaignResult, Failure, Plan
 from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.replay import Replay
 from accordant_runtime.step import Deliver, Tick
 
+from accordant.conformance import Violation
 from accordant.model.system import Model
 from accordant.report.text.plurals import plural
+from accordant.testing.campaign import CampaignResult, Failure, Plan
 
 
 def campaign_lines(

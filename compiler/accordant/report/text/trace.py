@@ -6,11 +6,11 @@ import json
 from collections.abc import Iterator
 from typing import assert_never
 
-from accordant_runtime.checking.trace import Conforms, Deviates, Place, TraceVerdict, Unfinished
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Module
 from accordant_runtime.schedule import encode_step
 
+from accordant.conformance.trace import Conforms, Deviates, Place, TraceVerdict, Unfinished
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled
 from accordant.report.text.deviations import places_in_spec

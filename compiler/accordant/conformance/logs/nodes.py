@@ -1,0 +1,260 @@
+"""The cluster that wrote a log, the values in its lines, and the events that it logs."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from accordant_runtime.codec import CodecError, Json
+from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.plain import PlainCodec
+from accordant_runtime.types import ClassShape, IntShape, NodeShape, Shape
+
+from accordant.conformance.logs.events import MISSING, Event, Line, Vocabulary, ambiguous
+from accordant.conformance.logs.files import LogError, Source
+
+LARGEST_COUNTER: Final = 1_000_000
+"""The model's state has every value of a counter up to the largest one."""
+
+_MOST_NODES: Final = 1000
+
+
+class Decoder(PlainCodec):
+    """Decodes the fields of lines, and collects the `ordered` values and the `nodes` in them.
+
+    An owned value that is logged as a bare integer belongs to the node that first sends it.
+    """
+
+    def __init__(self, module: Module) -> None:
+        super().__init__(module, self._owner_of)
+        self.ordered: set[Any] = set()
+        self.nodes: dict[NodeId, tuple[tuple[str, ...], Source]] = {}
+        self.owners: dict[tuple[str, int], NodeId] = {}
+        self.bare: list[tuple[str, int]] = []
+        self._source = Source("", 0, "")
+
+    def _owner_of(self, name: str, number: int) -> NodeId:
+        self.bare.append((name, number))
+        return self.owners.get((name, number), "")
+
+    def decode(self, shape: Shape, data: Json) -> Any:
+        """Return a value, and note what is in it."""
+        value = super().decode(shape, data)
+        if isinstance(shape, NodeShape) and value:
+            self.nodes.setdefault(value, (shape.roles, self._source))
+        elif isinstance(shape, ClassShape) and shape.ordered:
+            self.ordered.add(value)
+        return value
+
+    def fields(self, line: Line) -> tuple[Any, ...]:
+        """Return the fields of a line as the module's values. Raises `LogError`."""
+        self._source, event, values = line.source, line.event, []
+        for layout, shape, data in zip(event.layouts, event.shapes, line.fields, strict=True):
+            try:
+                values.append(data if data is MISSING else self.decode(shape, data))
+            except (CodecError, RecursionError) as error:
+                where = f"{line.source}: the field `{layout.name}` of `{event.name}`"
+                raise LogError(f"{where}: {error}") from None
+            if isinstance(shape, IntShape) and data is not MISSING and values[-1] > LARGEST_COUNTER:
+                raise LogError(
+                    f"{line.source}: `{layout.name}` is a counter, which starts at 0 and is "
+                    f"followed up to {LARGEST_COUNTER:,}; declare its type as `ordered` or `int`"
+                )
+        return tuple(values)
+
+    def find_owners(self, lines: Iterable[Line], may_own: Callable[[str, NodeId], bool]) -> None:
+        """Find the owners of bare numbers, and then forget the values that lacked them.
+
+        The owner is the first node that logs the number before it has received it, or else the
+        first sender that a receiver names.
+        """
+        received: set[tuple[NodeId, tuple[str, int]]] = set()
+        own: list[tuple[NodeId, tuple[str, int]]] = []
+        named: list[tuple[NodeId, tuple[str, int]]] = []
+        first: dict[tuple[str, int], Source] = {}
+        for line in lines:
+            self.bare = []
+            self.fields(line)
+            for number in self.bare:
+                first.setdefault(number, line.source)
+                if line.event.kind == "receive":
+                    received.add((line.node, number))
+                    named += [] if line.peer is None else [(line.peer, number)]
+                elif (line.node, number) not in received:
+                    own.append((line.node, number))
+        for node, number in (*own, *(pair for pair in named if pair not in received)):
+            if may_own(number[0], node):
+                self.owners.setdefault(number, node)
+        for (name, value), source in first.items():
+            if (name, value) not in self.owners:
+                raise LogError(
+                    f"{source}: the log does not show which node owns the {name} {value}; "
+                    f'write it as [{value}, "NODE"]'
+                )
+        self.ordered.clear()
+
+
+@dataclass
+class Members:
+    """The role of each node, and the parameters. `assumed` nodes stand for a role without any."""
+
+    roles: dict[NodeId, str] = field(default_factory=dict)
+    parameters: dict[str, int] = field(default_factory=dict)
+    assumed: set[NodeId] = field(default_factory=set)
+
+    def of(self, role: str) -> list[NodeId]:
+        """Return the nodes of a role."""
+        return [node for node, own in self.roles.items() if own == role]
+
+
+def find_members(
+    module: Module,
+    lines: Sequence[Line],
+    mentioned: Mapping[NodeId, tuple[tuple[str, ...], Source]],
+    given: Mapping[str, int | Sequence[str]],
+) -> Members:
+    """Return the nodes that are `given` or named in the log, with the roles that the events imply.
+
+    Evidence that contradicts earlier evidence is passed over: the search rejects that line.
+    """
+    members, counts = _given(module, given)
+    listed = set(members.roles.values())
+    possible: dict[NodeId, tuple[set[str], Source]] = {}
+
+    def narrow(node: NodeId, roles: Iterable[str], source: Source) -> None:
+        if node not in members.roles:
+            known, first = possible.get(node, (set(module.ROLES), source))
+            possible[node] = (known.intersection(roles) or known, first)
+
+    distinct: dict[tuple[Any, ...], Line] = {}
+    for line in lines:
+        distinct.setdefault((line.node, line.events, line.peer), line)
+    for line in distinct.values():
+        narrow(line.node, (role for event in line.events for role in event.roles), line.source)
+    for line in distinct.values():
+        if line.peer is not None:
+            narrow(line.peer, (role for event in line.events for role in event.peers), line.source)
+    for node, (roles, source) in mentioned.items():
+        narrow(node, roles, source)
+    taken = listed | {
+        r for rs, _ in possible.values() if len(rs) == 1 for r in rs & {*module.SINGLE}
+    }
+    for node, (options, source) in possible.items():
+        options = options - (listed if len(options) == 1 else taken)
+        if not options:
+            raise LogError(f"{source}: `{node}` is not among the nodes that --nodes lists")
+        if len(options) > 1:
+            raise LogError(
+                f"{source}: `{node}` could be a {' or a '.join(sorted(options))}; "
+                f"list the nodes of its role with --nodes {min(options)}={node},…"
+            )
+        members.roles[node] = options.pop()
+    for role in module.ROLES:
+        nodes = members.of(role)
+        count = 1 if role in module.SINGLE else counts.get(role, max(1, len(nodes)))
+        if len(nodes) > count:
+            limit = "the role is `single`" if role in module.SINGLE else f"--nodes says {count}"
+            raise LogError(f"{', '.join(nodes)} are all nodes of {role}, but {limit}")
+        for number in range(len(nodes) + 1, count + 1):
+            members.roles[name := f"<{role} {number}>"] = role
+            if role not in counts and role not in module.SINGLE:
+                members.assumed.add(name)
+    return members
+
+
+def _given(
+    module: Module, given: Mapping[str, int | Sequence[str]]
+) -> tuple[Members, dict[str, int]]:
+    members, counts = Members(), {}
+    for name, value in given.items():
+        if name not in module.CLUSTER_FIELDS:
+            known = ", ".join(module.CLUSTER_FIELDS)
+            raise LogError(f"--nodes: no role or parameter is called `{name}`; there are: {known}")
+        if name not in module.ROLES:
+            if not isinstance(value, int):
+                raise LogError(f"--nodes: the parameter `{name}` needs a number")
+            members.parameters[name] = value
+        elif isinstance(value, int):
+            if not 1 <= value <= _MOST_NODES:
+                raise LogError(f"--nodes: {name} needs between 1 and {_MOST_NODES:,} nodes")
+            counts[name] = value
+        else:
+            for node in value:
+                if members.roles.setdefault(node, name) != name:
+                    raise LogError(f"--nodes: `{node}` is listed for two roles")
+    for name in module.CLUSTER_FIELDS:
+        if name not in module.ROLES and name not in members.parameters:
+            raise LogError(f"the parameter `{name}` needs a value: --nodes {name}=N")
+    return members, counts
+
+
+def by_node(
+    vocabulary: Vocabulary, members: Members, lines: Iterable[Line]
+) -> dict[NodeId, list[Line]]:
+    """Return each node's lines, with one event each, and a `crash` in front of each `restart`.
+
+    A `start` that is not the node's first line is a restart.
+    """
+    found: dict[NodeId, list[Line]] = {node: [] for node in members.roles}
+    for line in lines:
+        role, own = members.roles[line.node], found[line.node]
+        if len(line.events) > 1:
+            events = [event for event in line.events if role in event.roles] or [line.event]
+            if len(events) > 1:
+                raise ambiguous(line.source, events)
+            line.events = (events[0],)
+        if line.event.kind == "start" and own:
+            line.events = (vocabulary.event(role, "restart"),)
+        if line.event.kind == "restart" and not (own and own[-1].event.kind == "crash"):
+            own.append(Line(line.source, line.node, (vocabulary.event(role, "crash"),), None, ()))
+        own.append(line)
+    return found
+
+
+class Logged:
+    """The events of which a node's log has every occurrence. All others are hidden.
+
+    An event is logged by a role if any of its nodes has such a line, or if it is `declared`. A node
+    without lines logs nothing. Messages from a node to itself count as events of their own, since
+    many programs do not pass them through their transport.
+    """
+
+    def __init__(
+        self,
+        vocabulary: Vocabulary,
+        members: Members,
+        lines: Mapping[NodeId, Sequence[Line]],
+        declared: Iterable[str],
+    ) -> None:
+        stated: set[Event] = set()
+        for text in declared:
+            events = vocabulary.events if text == "all" else vocabulary.named(text)
+            events = events or [event for event in vocabulary.events if event.kind == text]
+            if not events:
+                near = vocabulary.suggestion(text)
+                advice = f"did you mean `{near}`?" if near else f"it has: {vocabulary.listing()}"
+                raise LogError(f"--logged: the spec has no event `{text}`; {advice}")
+            stated.update(events)
+        kinds: dict[str, set[tuple[Event, bool]]] = defaultdict(set)
+        for node, own in lines.items():
+            kinds[members.roles[node]].update((line.event, line.peer == node) for line in own)
+        self.others: dict[NodeId, frozenset[Event]] = {}
+        self.itself: dict[NodeId, frozenset[Event]] = {}
+        for node, role in members.roles.items():
+            start, crash, restart = (
+                vocabulary.event(role, k) for k in ("start", "crash", "restart")
+            )
+            seen = kinds[role] if lines[node] else set()
+            others = {event for event, own in seen if not own} | (stated if seen else set())
+            if start in others or restart in others:
+                others |= {crash, restart}
+            if not lines[node] or lines[node][0].event is not start:
+                others.discard(start)
+            self.others[node] = frozenset(others)
+            self.itself[node] = frozenset(event for event, own in seen if own)
+
+    def __call__(self, node: NodeId, event: Event, peer: NodeId | None = None) -> bool:
+        """Whether the node logs an event; of a message, with this peer."""
+        return event in (self.itself if peer == node else self.others)[node]

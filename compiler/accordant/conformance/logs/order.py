@@ -1,0 +1,110 @@
+"""An order of all lines in which each logged receive follows the logged send of its message."""
+
+from __future__ import annotations
+
+import heapq
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from accordant_runtime.contract import NodeId
+
+from accordant.conformance.logs.events import MISSING, Line, Vocabulary
+from accordant.conformance.logs.nodes import Logged, Members
+
+
+def _columns(line: Line) -> tuple[Any, ...]:
+    peer = MISSING if line.peer is None else line.peer
+    ends = (line.node, peer) if line.event.kind == "send" else (peer, line.node)
+    return (*ends, *line.fields)
+
+
+def _mask(columns: Iterable[Any]) -> frozenset[int]:
+    return frozenset([index for index, value in enumerate(columns) if value is not MISSING])
+
+
+class _Sends:
+    """Send lines, indexed by the columns that they share with each form of receive line."""
+
+    def __init__(self, lines: Iterable[Line]) -> None:
+        self._masks: dict[tuple[str, str], set[frozenset[int]]] = defaultdict(set)
+        self._known: set[Hashable] = set()
+        for line in lines:
+            if line.event.kind in ("send", "receive"):
+                self._masks[line.event.kind, line.event.name].add(_mask(_columns(line)))
+
+    def _keys(self, line: Line) -> Iterator[Hashable]:
+        columns, name, sends = _columns(line), line.event.name, line.event.kind == "send"
+        own = _mask(columns)
+        for other in self._masks["receive" if sends else "send", name]:
+            shared = tuple([columns[index] for index in sorted(own & other)])
+            yield (name, own, other, shared) if sends else (name, other, own, shared)
+
+    def add(self, send: Line) -> None:
+        self._known.update(self._keys(send))
+
+    def explains(self, receive: Line) -> bool:
+        return not self._known.isdisjoint(self._keys(receive))
+
+
+def causal_order(
+    vocabulary: Vocabulary,
+    members: Members,
+    lines: Mapping[NodeId, Sequence[Line]],
+    logged: Logged,
+    cut: Collection[NodeId],
+) -> tuple[list[Line], tuple[Line, bool] | None]:
+    """Return the lines that can be ordered, and a receive that cannot, if there is one.
+
+    The receive comes with whether some later line does send its message. No execution reaches it,
+    because all its possible senders log that message. `cut` nodes may have sent anything after
+    their last line. On entry, `Line.position` is the order of the files, which breaks ties.
+    """
+    everything = [line for own in lines.values() for line in own]
+    sends, cursors = _Sends(everything), dict.fromkeys(lines, 0)
+    nodes = {role: members.of(role) for role in set(members.roles.values())}
+
+    def ready(line: Line) -> bool:
+        if line.event.kind != "receive" or sends.explains(line):
+            return True
+        send = vocabulary.event("", "send", line.event.name)
+        senders = [n for role in line.event.peers for n in nodes[role] if line.peer in (None, n)]
+        return not senders or any(
+            not logged(node, send, line.node) or (node in cut and cursors[node] == len(lines[node]))
+            for node in senders
+        )
+
+    # Files with different nodes have no common order, so their lines are spread evenly.
+    merged = len({frozenset(x.source.file for x in own) for own in lines.values() if own}) == 1
+
+    def entry(node: NodeId) -> tuple[float, NodeId]:
+        at = cursors[node]
+        return lines[node][at].position if merged else (at + 0.5) / len(lines[node]), node
+
+    heap = sorted(entry(node) for node in lines if lines[node])
+    order: list[Line] = []
+    blocked: list[NodeId] = []
+    while heap:
+        _, node = heapq.heappop(heap)
+        line = lines[node][cursors[node]]
+        if not ready(line):
+            blocked.append(node)
+            continue
+        order.append(line)
+        cursors[node] += 1
+        more = cursors[node] < len(lines[node])
+        if more:
+            heapq.heappush(heap, entry(node))
+        if line.event.kind == "send":
+            sends.add(line)
+        if line.event.kind == "send" or not more:
+            while blocked:
+                heapq.heappush(heap, entry(blocked.pop()))
+    if not blocked:
+        return order, None
+    for line in everything:
+        if line.event.kind == "send":
+            sends.add(line)
+    heads = [lines[node][cursors[node]] for node in sorted(blocked, key=entry)]
+    first = min(heads, key=sends.explains)
+    return order, (first, sends.explains(first))

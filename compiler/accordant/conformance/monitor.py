@@ -1,0 +1,595 @@
+"""Holding a run to the model: every step of the code must be a step of what was proved.
+
+The monitor keeps the state of the model beside the run. Before the run it is the model's
+initial state; after each step it is what the model's own evaluator makes of the same action
+with the same parameters. The code's variables, mapped into the model's symbols by the layouts,
+must then be equal to it, and the step's messages, outputs and timer operations must be the action's
+(`effects.py`). Nothing here shares code with the emitter: the evaluator is the second opinion.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Set as AbstractSet
+from functools import partial
+from typing import Any, Literal
+
+from accordant_runtime.contract import Effects, Message, Module, NodeId, Role
+from accordant_runtime.membership import nodes
+from accordant_runtime.simulation.byzantine import FaultyNodes
+from accordant_runtime.simulation.clocks import drift_obstacle
+from accordant_runtime.step import (
+    Crash,
+    Deliver,
+    Forge,
+    Handled,
+    Restart,
+    Step,
+    Timeout,
+)
+from msgspec import Struct
+from msgspec.structs import replace
+
+from accordant.conformance.abstraction import (
+    Abstraction,
+    CheckingError,
+    Foreign,
+    Rows,
+    symbols_in,
+)
+from accordant.conformance.actions import picked, trigger_name
+from accordant.conformance.assumed import assumed
+from accordant.conformance.changes import UNCHANGED, Changes, Tracker
+from accordant.conformance.clocks import clock_values
+from accordant.conformance.coverage import Coverage, event_of
+from accordant.conformance.differences import few, node_difference
+from accordant.conformance.effects import Occurrence, StepEffects
+from accordant.conformance.events import Events, Vocabulary
+from accordant.conformance.explain import Candidate, Difference, Failure
+from accordant.conformance.objects import Objects
+from accordant.conformance.violation import Violation as Violation
+from accordant.finite.incremental import Properties
+from accordant.finite.stepping import Change
+from accordant.finite.structure import Row, Structure
+from accordant.finite.successors import Machine
+from accordant.finite.sweeps import swept
+from accordant.model import system
+from accordant.model.system import Action, Model
+from accordant.model.term import TRUE, Sort, Symbol, Var
+
+
+class Monitor:
+    """An observer that compares a run with the model and evaluates the model's properties.
+
+    `check`: `every` evaluates all properties after each step (those that the step can have
+    changed), `end` only in the last state. `invariants`: whether invariants count as well as
+    safety properties; in a protocol that is wrong they often fail long before safety does.
+    The run is stopped at the first violation; `failure` is then what is known of a mismatch.
+    `coverage` is what the run has come to so far. `action` is what the last step was in the model;
+    of a mismatch, what it may have been.
+    """
+
+    def __init__(
+        self,
+        model: Model,
+        *,
+        check: Literal["every", "end"] = "every",
+        invariants: bool = True,
+    ) -> None:
+        self.model = model
+        self.violations: list[Violation] = []
+        self.failure: Failure | None = None
+        self.coverage = Coverage()
+        self.action: Action | None = None
+        self.step = 0
+        self.time: int | None = None  # of the next step, if steps are not ordered by their numbers
+        self._check = check
+        self._readings: Mapping[NodeId, int] = {}
+        self._running = False
+        self._once = {link.message: link.order for link in model.links if link.pending}
+        self._machine = Machine(model)
+        self._swept = swept(model)
+        self._checked = [p.name for p in model.properties if invariants or p.kind == "safety"]
+        self.properties = Properties(self._machine, self._checked)
+        self._actions: dict[tuple[str, type, str], list[Action]] = defaultdict(list)
+        # All sets are there: a carrier just has those that the run has come to speak of.
+        actions = [
+            replace(action, guard=action.enabling) for action in model.actions if not action.raises
+        ]
+        for action in actions:
+            key = (action.role, type(action.trigger), trigger_name(action))
+            self._actions[key].append(action)
+        self._assuming = {a.name: assumed(a) for a in actions if a.assumption != TRUE}
+        self._vocabulary: Vocabulary | None = None
+        self._histories = frozenset(
+            history.symbol
+            for signature in (*model.messages, *model.requests, *model.outputs)
+            for history in signature.histories
+        )
+
+    @property
+    def structure(self) -> Structure:
+        """The state of the model, equal to the run's, to keep: a copy of all of it."""
+        return self._state.freeze()
+
+    @property
+    def assumes(self) -> bool:
+        """Whether the spec assumes something: only then does a run depend on its being watched."""
+        return bool(self._assuming)
+
+    # --- the observer ----------------------------------------------------------------------
+
+    def begin(self, module: Module, cluster: Any, code: Mapping[NodeId, Role]) -> None:
+        """Set the model to its initial state and compare the nodes with it."""
+        if self.model.name != module.PROTOCOL:
+            raise CheckingError(
+                f"the module implements {module.PROTOCOL}, but the model is {self.model.name}"
+            )
+        self.violations.clear()
+        self.failure = None
+        self.coverage = Coverage()
+        self.step = 0
+        self.objects = Objects(self._machine)
+        self._module = module
+        self._roles = nodes(module, cluster)
+        self._faults = FaultyNodes(module, cluster)
+        if self._vocabulary is None or self._vocabulary.module is not module:
+            self._vocabulary = Vocabulary(self.model, module)
+        self._names, types = self._vocabulary.names, self._vocabulary.types
+        self._running = True
+        clocks = self.model.clocks
+        starts = {} if clocks is None else clock_values(clocks, self._roles, self._readings)
+        self._abstraction = Abstraction(self._machine, module, cluster, code, self._swept, starts)
+        self._state = self._abstraction.state
+        self._now = self._state.structure
+        self.properties.follow(self._state)
+        self._events = Events(self._vocabulary, self._actions, self._roles, self._abstraction)
+        self._tracker = Tracker(self._abstraction)
+        self._effects = StepEffects(self._machine, module, types, self._abstraction)
+        self._crashes: dict[NodeId, Mapping[Symbol, Change]] = {}  # of nodes that are down
+        self._nearest: tuple[Candidate, ...] = ()
+        self._symbols = {
+            role: frozenset(
+                symbol
+                for _, stored in self._abstraction.stored(role)
+                for symbol in symbols_in(stored)
+            )
+            for role in module.ROLES
+        }
+        for node in code.values():
+            self._compare_node(node, "restart")
+        if self._check == "every":
+            self._check_properties(None)
+
+    def before(self, step: Step, code: Role) -> None:
+        """Do nothing: the state before the step is known."""
+
+    def clocks(self, readings: Mapping[NodeId, int]) -> bool:
+        """Learn the clocks of all nodes, in nanoseconds: before `begin`, and at each tick.
+
+        A tick counts as a step. Returns True at the first violation.
+        """
+        if self._running and self.model.clocks is not None:
+            self.step += 1
+            self.action = None
+            error = self._readings and drift_obstacle(
+                self.model.clocks.drift, self._readings, readings
+            )
+            if error:
+                self._report("mismatch", "clocks", error)
+            else:
+                self.set_clocks(readings)
+        self._readings = dict(readings)
+        return bool(self.violations)
+
+    def set_clocks(self, readings: Mapping[NodeId, int]) -> None:
+        """Set the clocks of some nodes, whatever their drift."""
+        assert self.model.clocks is not None
+        values = clock_values(self.model.clocks, self._roles, readings)
+        self._abstraction.set_clocks(values)
+        if self._check == "every":
+            self._check_properties(values.keys())
+
+    def permits(self, step: Step) -> bool:
+        """Whether the step does not break what the spec assumes of the environment.
+
+        It does if the handler that takes it is enabled but for its `assume`.
+        """
+        return not self._assuming or not self.broken(step)
+
+    def refuses(self, step: Step) -> bool:
+        """Whether a request will never be permitted: another operation has its identifier."""
+        lines = {claim.span.line for claim in self.model.linearizabilities if claim.span}
+        return bool(lines) and not lines.isdisjoint(self.broken(step))
+
+    def broken(self, step: Step) -> tuple[int, ...]:
+        """Return the lines of the spec that assume something which the step breaks."""
+        if not self._assuming or isinstance(step, Crash | Restart | Forge):
+            return ()
+        for action, known in self._candidates(step):
+            if self._enabled(action, known):
+                return ()
+            given = self._assuming.get(action.name)
+            if given is not None and self._enabled(given.free, known):
+                lines = given.broken(partial(self._enabled, known=known))
+                self.coverage.put_off.update((action.name, line) for line in lines)
+                return lines
+        return ()
+
+    def _enabled(self, action: Action, known: Mapping[Var, Hashable]) -> bool:
+        return any(True for _ in self._machine.enabled(action, self._now, known))
+
+    def after(self, step: Step, code: Role, effects: Effects | None) -> bool:
+        """Compare a step with the model; return True at the first violation."""
+        self.step += 1
+        self.action = None
+        match step:
+            case Crash(node=node):
+                self._crash(node)
+            case Restart():
+                self._restarted(code)
+            case _:
+                try:
+                    if isinstance(step, Forge):
+                        self._forged(step)
+                    elif effects is None:
+                        self._ignored(step)
+                    else:
+                        self._taken(step, code, effects)
+                except Foreign as error:
+                    self._report("mismatch", self._label(step), str(error))
+        return bool(self.violations)
+
+    def missed(self, node: NodeId, output: Message) -> bool:
+        """Learn that nobody will be told an output: then it has not been one.
+
+        The model's step has it all the same, and so a property that says so does not hold here.
+        Returns True at the first violation.
+        """
+        rows = defaultdict[Symbol, set[Row]](set)
+        self._events.note(rows, node, output)
+        self._state.move({symbol: Change(lost=lost) for symbol, lost in rows.items()})
+        if self._check == "every":
+            self._check_properties(rows.keys())
+        return bool(self.violations)
+
+    def end(self) -> None:
+        """Evaluate all properties in the last state.
+
+        On the way, one is not evaluated where no symbol in it has changed. A carrier that grew
+        may make it fail all the same: that shows here.
+        """
+        self.evaluate()
+        self.check_histories()
+        self._running = False
+
+    def check_histories(self) -> None:
+        """Check that the operations so far are linearizable. Raises `UndecidedHistory`."""
+        for name, detail in () if self.violations else self.objects.violations(self._state.freeze):
+            self._report("property", name, detail)
+
+    def evaluate(self) -> None:
+        """Evaluate all properties in the present state, whatever has changed."""
+        if not self.violations:
+            self._check_properties(None)
+
+    # --- steps -------------------------------------------------------------------------------
+
+    def _crash(self, node: NodeId) -> None:
+        """Take the model's crash; where it has none, a crash changes nothing in it.
+
+        A node that is down already has no crash in the model, and another one changes nothing.
+        """
+        for action in self._actions[self._roles[node], system.Crashed, ""]:
+            for arguments in self._machine.enabled(action, self._now, {action.node: node}):
+                change = self._machine.changes(action, self._now, arguments)
+                self._crashes[node] = change
+                self._move(action, arguments, change)
+                return
+        self._crashes.setdefault(node, {})
+
+    def _forged(self, step: Forge) -> None:
+        """Take what a Byzantine node sends as the step of the model's adversary.
+
+        The first such message shows that the node is faulty. Until then it did what a correct one
+        does, so the run was one of the model in which it was faulty from the start.
+        """
+        obstacle = self._faults.obstacle(step)
+        if obstacle is not None:
+            self._report("mismatch", self._label(step), obstacle)
+            return
+        self._faults.note(step)
+        name, receiver = self._names[type(step.message)], Sort(self._roles[step.receiver])
+        for byzantine in self.model.byzantine:
+            row = (step.node,)
+            if byzantine.role.name != self._roles[step.node]:
+                continue
+            if row not in self._now.relations[byzantine.faulty]:
+                self._state.move({byzantine.faulty: Change(frozenset({row}))})
+                if self._check == "every":
+                    self._check_properties({byzantine.faulty})
+        for action in self._actions[self._roles[step.node], system.Forged, name]:
+            trigger = action.trigger
+            assert isinstance(trigger, system.Forged)
+            if trigger.role != receiver:
+                continue
+            known: dict[Var, Hashable] = {action.node: step.node}
+            if trigger.receiver is not None:
+                known[trigger.receiver] = step.receiver
+            self._events.bind_fields(action, step.message, known)
+            for arguments in self._machine.enabled(action, self._now, known):
+                change = self._machine.changes(action, self._now, arguments)
+                self._move(action, arguments, change)
+                return
+
+    def _ignored(self, step: Handled) -> None:
+        """Check that the model, too, has no step here."""
+        candidates = self._candidates(step)
+        if candidates:  # they all react to the same event
+            self.coverage.ignored[event_of(candidates[0][0])] += 1
+        for action, known in candidates:
+            for arguments in self._machine.enabled(action, self._now, known):
+                if action.skips:
+                    change = self._machine.changes(action, self._now, arguments)
+                    self._move(action, arguments, change)
+                    return
+                ignored = Difference(None, "the code ignored it")
+                self._fail((Candidate(action, known, (ignored,)),))
+                self._report(
+                    "mismatch",
+                    action.name,
+                    f"{step.node} ignored an event that the model handles in {action.name}",
+                )
+                return
+        if (obstacle := self._obstacle(step)) is not None:
+            self._report("mismatch", self._label(step), obstacle)
+
+    def _obstacle(self, step: Handled) -> str | None:
+        """Return why an event cannot occur at all, where the model has a step for each that can."""
+        if not self._once and self.model.clocks is None:
+            return None
+        actions = [action for action, _ in self._candidates(step)]
+        if not actions or not self.permits(step):
+            return None
+        if any(self._enabled(action, known) for action, known in self._candidates(step)):
+            return None
+        name = trigger_name(actions[0])
+        if isinstance(step, Deliver) and name in self._once:
+            return f"the {self._once[name]} link from {step.sender} cannot deliver this {name} now"
+        if isinstance(step, Timeout) and self.model.clocks is not None:
+            return f"the timer `{name}` of {step.node} fired early, or without being armed"
+        return None
+
+    def _taken(self, step: Handled, code: Role, effects: Effects) -> None:
+        """Find the model's step that is the code's, and take it."""
+        candidates = self._candidates(step)
+        difference = self._take(candidates, step, code, effects)
+        if difference is None:
+            return
+        picks = [v for action, _ in candidates for v in picked(action)]
+        if picks:  # it may have picked a value that the run has not spoken of
+            self._abstraction.provide_all(picks, step.node)
+            difference = self._take(candidates, step, code, effects)
+            if difference is None:
+                return
+        if not self.permits(step):
+            difference = f"{step.node} took a step that violates an `assume` of the spec"
+        self._fail(self._nearest)
+        self._report("mismatch", self._label(step), self._obstacle(step) or difference)
+
+    def _take(
+        self,
+        candidates: Sequence[tuple[Action, dict[Var, Hashable]]],
+        step: Handled,
+        code: Role,
+        effects: Effects,
+    ) -> str | None:
+        """Take the step of the model that is the code's, or return in words why there is none."""
+        done = self._effects.of_code(effects)
+        emitted = self._emitted(step, effects)
+        changes = self._tracker.changes(code)
+        rows = self._abstraction.rows(code) if changes is None else None
+        possible: list[_Possible] = []
+        for action, known in candidates:
+            if action.skips:
+                continue  # code that takes a step has a handler for it
+            ways = _Possible(action, known, [])
+            possible.append(ways)
+            for arguments in self._machine.enabled(action, self._now, known):
+                change = self._machine.changes(action, self._now, arguments)
+                if (
+                    changes is not None
+                    and self._agree(code, changes, emitted, change)
+                    and self._effects.difference(done, action, arguments) is None
+                ):
+                    self._check_assertions(action, arguments)
+                    self._move(action, arguments, change)
+                    self._tracker.keep(code, changes)
+                    return None
+                ways.steps.append((arguments, change))
+        return self._compare_all(possible, step, code, emitted, done, rows)
+
+    def _compare_all(
+        self,
+        possible: Sequence[_Possible],
+        step: Handled,
+        code: Role,
+        emitted: Mapping[Symbol, set[Row]],
+        done: Sequence[Occurrence],
+        rows: Rows | None,
+    ) -> str | None:
+        """Do as `_take` does by comparing the whole node with the state after each step."""
+        if rows is None:
+            rows = self._abstraction.rows(code)
+        differences: list[str] = []
+        nearest: list[Candidate] = []
+        for ways in possible:
+            found: list[Difference] = []
+            nearest.append(Candidate(ways.action, ways.known, found))
+            for arguments, change in ways.steps:
+                difference = self._difference(code, rows, emitted, change)
+                difference = difference or self._effects.difference(done, ways.action, arguments)
+                if difference is None:
+                    self._check_assertions(ways.action, arguments)
+                    self._move(ways.action, arguments, change)
+                    self._tracker.note(code)
+                    return None
+                found.append(difference)
+                differences.append(f"{ways.action.name}: {difference.text}")
+        self._nearest = tuple(nearest)
+        if differences:
+            return "; or ".join(dict.fromkeys(differences))
+        return f"{step.node} took a step that the model does not allow in this state"
+
+    def _move(
+        self, action: Action, arguments: Mapping[Var, Hashable], change: Mapping[Symbol, Change]
+    ) -> None:
+        self.action = action
+        self.coverage.taken[action.name] += 1
+        time = self.step if self.time is None else self.time
+        for name, detail in self.objects.record(action, arguments, self._now, time):
+            self._report("property", name, detail)
+        self._abstraction.move(action, arguments, change)
+        if self._check == "every":
+            self._check_properties(change.keys())
+
+    def _check_properties(self, changed: AbstractSet[Symbol] | None) -> None:
+        for name in self.properties.violated(changed):
+            self._report("property", name, f"`{name}` does not hold after this step")
+
+    def _check_assertions(self, action: Action, arguments: Mapping[Var, Hashable]) -> None:
+        """Evaluate the assertions of an action in the state before it."""
+        if not action.assertions:
+            return
+        values = [arguments[parameter] for parameter in action.parameters]
+        for name, holds in self._machine.assertions(action).items():
+            if not holds(self._now, *values):
+                self._report("assertion", name, f"`assert` fails in {action.name}")
+
+    def _fail(self, candidates: tuple[Candidate, ...]) -> None:
+        # The state stays as it is: the run is over.
+        self.action = candidates[0].action if candidates else None
+        self.failure = Failure(self.model, self._machine, self._now, candidates)
+
+    def _report(
+        self, kind: Literal["property", "mismatch", "assertion"], name: str, detail: str
+    ) -> None:
+        self.violations.append(Violation(kind, name, self.step, detail))
+
+    def _label(self, step: Handled | Forge) -> str:
+        return f"{self._roles[step.node]}.{type(step).__name__.lower()}"
+
+    # --- comparing -----------------------------------------------------------------------------
+
+    def settle(self, code: Role) -> bool:
+        """Compare all of a node that is up, whatever its steps seem to have touched.
+
+        Return True if it is not as its last step left it: some step changed what it hid.
+        """
+        try:
+            changes = self._tracker.changes(code, whole=True)
+        except Foreign:
+            changes = None
+        if changes is None or changes.values:
+            self._compare_node(code, "variables")
+        return bool(self.violations)
+
+    def _restarted(self, code: Role) -> None:
+        """Compare a node that is up again.
+
+        Before its crash it was equal to the model. So it is again if it is different from what it
+        was in just that which the crash has changed in the model.
+        """
+        change = self._crashes.pop(code.id, None)
+        if change is not None:
+            try:
+                changes = self._tracker.changes(code)
+            except Foreign:
+                changes = None
+            if changes is not None and changes.agree(change, self._symbols[code.ROLE]):
+                self._tracker.keep(code, changes)
+                return
+        self._compare_node(code, "restart")
+
+    def _compare_node(self, code: Role, what: str) -> None:
+        """Compare all of a node with the state of the model."""
+        try:
+            difference = self._node_difference(code, self._abstraction.rows(code))
+        except Foreign as error:
+            detail = str(error)
+        else:
+            if difference is None:
+                self._tracker.note(code)
+                return
+            detail = difference.text
+        self._report("mismatch", f"{self._roles[code.id]}.{what}", detail)
+
+    def _agree(
+        self,
+        code: Role,
+        changes: Changes,
+        emitted: Mapping[Symbol, set[Row]],
+        model: Mapping[Symbol, Change],
+    ) -> bool:
+        """Whether the code has changed, sent and told what the model has; False if unsure."""
+        return self._told(emitted, model) is None and changes.agree(model, self._symbols[code.ROLE])
+
+    def _told(
+        self, emitted: Mapping[Symbol, set[Row]], model: Mapping[Symbol, Change]
+    ) -> Symbol | None:
+        """Return a history that the code's step and the model's extend differently."""
+        relations = self._now.relations
+        for symbol, rows in emitted.items():
+            change = model.get(symbol, UNCHANGED)
+            known = relations[symbol]
+            if change.lost or change.gained != {row for row in rows if row not in known}:
+                return symbol
+        for symbol in model:
+            if symbol in self._histories and symbol not in emitted:
+                return symbol
+        return None
+
+    def _difference(
+        self,
+        code: Role,
+        rows: Rows,
+        emitted: Mapping[Symbol, set[Row]],
+        change: Mapping[Symbol, Change],
+    ) -> Difference | None:
+        """Return in words how the code's step and the model's differ, None if they do not."""
+        symbol = self._told(emitted, change)
+        if symbol is not None:
+            model_adds = few(change[symbol].gained) if symbol in change else few(())
+            if symbol not in emitted:
+                return Difference(symbol, f"the model records {model_adds} in {symbol}")
+            code_adds = few(emitted[symbol] - self._now.relations[symbol])
+            text = f"{symbol}: the code adds {code_adds}, the model {model_adds}"
+            return Difference(symbol, text)
+        undo = self._state.inverse(change)
+        self._state.move(change)
+        try:
+            return self._node_difference(code, rows)
+        finally:
+            self._state.move(undo)
+
+    def _node_difference(self, code: Role, rows: Rows) -> Difference | None:
+        return node_difference(code.id, rows, self._now)
+
+    # --- the code's step in the model's terms ----------------------------------------------------
+
+    def _candidates(self, step: Handled) -> list[tuple[Action, dict[Var, Hashable]]]:
+        """Return the actions that may be `step`, with all parameters that it determines."""
+        return self._events.candidates(step)
+
+    def _emitted(self, step: Handled, effects: Effects) -> dict[Symbol, set[Row]]:
+        """Return the rows that a step adds to the histories."""
+        return self._events.emitted(step, effects)
+
+
+class _Possible(Struct, frozen=True):
+    """An action that a step may be, and the steps it can be, with what each changes."""
+
+    action: Action
+    known: dict[Var, Hashable]
+    steps: list[tuple[Mapping[Var, Hashable], Mapping[Symbol, Change]]]
