@@ -93,6 +93,7 @@ _MOVES = {
     ("accordant_runtime.simulation", "accordant.testing"): "campaign testing=state_machine",
     ("accordant_runtime.cluster", "accordant.testing"): "torture",
     ("accordant_runtime", "accordant_common"): "texts=text_files processes old_names=aliases",
+    ("accordant_runtime.host", "accordant_runtime.raft"): "administration",
     ("accordant_runtime.kv", "accordant_runtime.replicated"): (
         "batch clock disk expirations pace parts slices submissions waiting"
     ),

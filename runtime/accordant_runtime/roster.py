@@ -52,12 +52,3 @@ def open_roles(module: Module) -> frozenset[str]:
 def refusal(module: Module, role: str) -> str:
     """Return why the nodes of a role that is not open cannot change."""
     return f"the nodes of the role {role} are fixed: {fixed_roles(module)[role]}"
-
-
-def reconfigurable(module: Module) -> bool:
-    """Whether a module has the requests and variables of Raft's membership changes."""
-    requests, variables = {"AddLearner", "Promote", "Remove", "Transfer"}, {"voters", "learners"}
-    variables |= {"term", "leads", "adopters", "base", "matched", "responsive"}
-    return requests <= module.REQUESTS.keys() and all(
-        variables <= role.VARIABLES.keys() for role in module.ROLES.values()
-    )

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.host.administration import MembershipError
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.load import load
+from accordant_runtime.raft.administration import MembershipError
 from accordant_runtime.wire.hello import FOREIGN
 
 from tests.host.test_members import Site, run, until

@@ -11,12 +11,12 @@ from typing import Any
 
 import pytest
 from accordant_runtime.host import certificates, joining
-from accordant_runtime.host.administration import Administration, MembershipError
 from accordant_runtime.host.application import HostError, NoApplication
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.host.host import Host, Options
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.load import load
+from accordant_runtime.raft.administration import Administration, MembershipError
 from accordant_runtime.storage.acquaintances import Acquaintances, successor, write_notes
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.wire.calls import AccessDenied

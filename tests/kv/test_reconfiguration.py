@@ -15,8 +15,8 @@ import redis
 from accordant_runtime.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.plan import ADMIN
-from accordant_runtime.host.administration import Administration
 from accordant_runtime.kv.service import LOG_VARIABLE
+from accordant_runtime.raft.administration import Administration
 
 from tests.kv.clients import connect_async
 

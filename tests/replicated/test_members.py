@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 from accordant_runtime import HostError, replicated
-from accordant_runtime.host.administration import Administration
 from accordant_runtime.host.config import ClusterConfig, NodeConfig, parse_address
+from accordant_runtime.raft.administration import Administration
 
 from tests.replicated.clusters import Replicas, run, until
 from tests.replicated.test_objects import SMALL, Counter

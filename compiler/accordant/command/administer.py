@@ -9,8 +9,8 @@ import sys
 from dataclasses import asdict
 from functools import partial
 
-from accordant_runtime.host.administration import Administration, MembershipError, MemberStatus
 from accordant_runtime.host.config import ConfigError, read_config
+from accordant_runtime.raft.administration import Administration, MembershipError, MemberStatus
 from accordant_runtime.wire.calls import ClientError
 
 from accordant.command.arguments import check_text

@@ -21,11 +21,11 @@ from accordant_runtime.cluster.replacement import replace
 from accordant_runtime.cluster.view import from_json, line, print_happening, table, watch
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Module
-from accordant_runtime.host.administration import Administration, MembershipError
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.host.process import application_factory
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
+from accordant_runtime.raft.administration import Administration, MembershipError
 from accordant_runtime.shared import SHARED
 from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock, StorageError
 from accordant_runtime.wire.calls import ClientError

@@ -34,8 +34,8 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout
 from accordant_runtime.cluster.process import NodeProcess
 from accordant_runtime.contract import NodeId
-from accordant_runtime.host.administration import Administration
 from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
+from accordant_runtime.raft.administration import Administration
 from accordant_runtime.storage.acquaintances import rename_disks
 from accordant_runtime.storage.copying import PREFIX, sync_files
 from accordant_runtime.storage.directory import APPLICATION, LOCK, StorageError

@@ -1,7 +1,7 @@
 """Adding, removing and replacing the nodes of a running local cluster.
 
 The cluster's side is here: names, ports, data, processes and links. The change itself is made as on
-separate hosts (host/administration.py).
+separate hosts (raft/administration.py).
 """
 
 from __future__ import annotations
@@ -15,10 +15,11 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import ADMIN, new_node
 from accordant_runtime.cluster.upgrade_data import refusing, write_config
 from accordant_runtime.contract import NodeId
-from accordant_runtime.host.administration import Administration, MembershipError, MemberStatus
 from accordant_runtime.host.config import ClusterConfig
 from accordant_runtime.membership import node_prefixes
-from accordant_runtime.roster import open_roles, reconfigurable, refusal
+from accordant_runtime.raft.administration import Administration, MembershipError, MemberStatus
+from accordant_runtime.raft_state import reconfigurable
+from accordant_runtime.roster import open_roles, refusal
 from accordant_runtime.wire.calls import ClientError
 
 

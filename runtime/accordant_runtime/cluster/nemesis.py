@@ -22,7 +22,8 @@ from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.contract import Module, NodeId, clock_drift, pausing, stopping
-from accordant_runtime.roster import open_roles, reconfigurable
+from accordant_runtime.raft_state import reconfigurable
+from accordant_runtime.roster import open_roles
 
 FAULTS: Final = (
     *("kill", "kill all", "pause", "partition", "clog", "disk", "clock", "weather"),

@@ -30,7 +30,7 @@ from accordant_runtime.host.identity import identity
 from accordant_runtime.host.upgrade import migrate
 from accordant_runtime.host.zero import choose
 from accordant_runtime.kv.succession import is_raft
-from accordant_runtime.roster import reconfigurable
+from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.storage import acquaintances
 from accordant_runtime.storage.copying import sync_files
 from accordant_runtime.storage.directory import (

@@ -25,7 +25,7 @@ from accordant_runtime.host.directory import Directory, combine, read_directory,
 from accordant_runtime.host.identity import identity
 from accordant_runtime.host.members import Removed
 from accordant_runtime.kv.succession import inherited, is_raft, newest
-from accordant_runtime.roster import reconfigurable
+from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.storage.acquaintances import Acquaintances, successor, write_notes
 from accordant_runtime.storage.copying import link_files, sync_files
 from accordant_runtime.storage.directory import APPLICATION, StorageError

@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from accordant_runtime.host.channel import Channel
 from accordant_runtime.host.sessions import Call
-from accordant_runtime.roster import reconfigurable
+from accordant_runtime.raft_state import read_index, reconfigurable
 from accordant_runtime.wire.calls import ClientError, Unavailable
 
 _PIECE: Final = 192 * 1024
@@ -25,15 +25,13 @@ _PIECE: Final = 192 * 1024
 
 async def send_copy(call: Call, term: object) -> int:
     """Push the files of a copy, and return the commit index at the time it was taken."""
-    host, code = call.host, call.host.code
+    host = call.host
     if not reconfigurable(host.module):
         raise ClientError(f"this module of {host.module.PROTOCOL} has no leader to back up")
-    leads = code.leads == host.id and getattr(code.term, "number", code.term) == term
-    if host.failed or not leads or code.entry_term.get(code.committed) != code.term:
+    if host.failed or (index := read_index(host.id, host.code, term)) is None:
         raise Unavailable(f"{host.id} is not an established leader")
     if host.copies.busy:
         raise Unavailable(f"{host.id} is making another backup")
-    index: int = code.committed
     async with host.copies.temporary() as copy:
         for path in filter(Path.is_file, copy.rglob("*")):
             with path.open("rb") as file:

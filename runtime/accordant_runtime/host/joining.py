@@ -27,6 +27,7 @@ from accordant_runtime.host.directory import FILE, Directory, combine, misfit, w
 from accordant_runtime.host.identity import identity, shared
 from accordant_runtime.host.members import Removed
 from accordant_runtime.host.tls import dial_context
+from accordant_runtime.raft_state import RaftState
 from accordant_runtime.roster import open_roles, refusal
 from accordant_runtime.storage.acquaintances import unrelated, write_notes
 from accordant_runtime.storage.directory import StorageError, unusable
@@ -37,22 +38,6 @@ from accordant_runtime.wire.hello import difference
 
 JOIN_SECONDS: Final = 30.0
 _ANSWER_SECONDS: Final = 2.0
-
-
-class Raft(msgspec.Struct, frozen=True):
-    """Raft's configuration at one node; `adopters` have it, as far as a leader knows.
-
-    `matched` has the nodes that have just answered a leader, with how much of its log each has.
-    One that has less than `base` needs the snapshot.
-    """
-
-    term: int
-    leads: NodeId | None
-    voters: frozenset[NodeId]
-    learners: frozenset[NodeId]
-    adopters: frozenset[NodeId]
-    base: int
-    matched: dict[NodeId, int]
 
 
 class View(msgspec.Struct, frozen=True):
@@ -67,7 +52,7 @@ class View(msgspec.Struct, frozen=True):
     disks: dict[NodeId, str]
     connected: frozenset[NodeId]
     fixed: dict[str, str]
-    raft: Raft | None = None
+    raft: RaftState | None = None
 
     @property
     def founders(self) -> set[NodeId]:

@@ -42,7 +42,8 @@ from accordant_runtime.host.directory import (
 from accordant_runtime.host.disks import Disks
 from accordant_runtime.host.identity import identity, shared
 from accordant_runtime.host.peers import Peers
-from accordant_runtime.roster import open_roles, reconfigurable, refusal
+from accordant_runtime.raft_state import in_configuration
+from accordant_runtime.roster import open_roles, refusal
 from accordant_runtime.storage.acquaintances import generation
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.wire.directory import Entry, encode_directory
@@ -213,7 +214,7 @@ class Members:
             raise ConfigError(f"no node is called `{id}`")
         if entry.role not in self._open:
             raise ConfigError(f"{id} cannot be removed: {refusal(module, entry.role)}")
-        if reconfigurable(module) and id in {*self._node.code.voters, *self._node.code.learners}:
+        if in_configuration(module, self._node.code, id):
             raise ConfigError(f"{id} is in Raft's configuration; use `accordant members remove`")
         entries = self.directory.entries | {id: structs.replace(entry, removed=True)}
         self._update(structs.replace(self.directory, entries=entries), {})

@@ -8,23 +8,19 @@ import msgspec
 
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.identity import shared
-from accordant_runtime.host.joining import Raft, View
+from accordant_runtime.host.joining import View
 from accordant_runtime.host.members import Members
 from accordant_runtime.host.sessions import Call
-from accordant_runtime.roster import fixed_roles, reconfigurable, refusal
+from accordant_runtime.raft_state import raft_state
+from accordant_runtime.roster import fixed_roles, refusal
 from accordant_runtime.wire.hello import briefly
 
 
 async def view(call: Call) -> Any:
     """Return what the node knows of the cluster."""
-    host, raft = call.host, None
+    host = call.host
     members: Members = host.members
-    module, code, directory = host.module, host.code, members.directory
-    if reconfigurable(module):
-        term = getattr(code.term, "number", code.term)
-        voters, learners, adopters = map(frozenset, (code.voters, code.learners, code.adopters))
-        matched = {id: code.matched.get(id, 0) for id in (*code.responsive, host.id)}
-        raft = Raft(term, code.leads, voters, learners, adopters, code.base, matched)
+    module, directory = host.module, members.directory
     found = View(
         directory,
         module.SPEC_SHA256,
@@ -32,7 +28,7 @@ async def view(call: Call) -> Any:
         {id: entry.disk for id, entry in members.entries().items()},
         frozenset(peer for peer, up in host.statistics.connected.items() if up),
         {role: refusal(module, role) for role in fixed_roles(module)},
-        raft,
+        raft_state(module, host.id, host.code),
     )
     return msgspec.to_builtins(found)
 

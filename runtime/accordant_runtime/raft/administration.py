@@ -24,8 +24,9 @@ from accordant_runtime.host.channel import Channel
 from accordant_runtime.host.config import Address, ClusterConfig
 from accordant_runtime.host.directory import address_of
 from accordant_runtime.host.export import receive_copy
-from accordant_runtime.host.joining import Raft, View, ask_view
+from accordant_runtime.host.joining import View, ask_view
 from accordant_runtime.host.tls import client_context
+from accordant_runtime.raft_state import RaftState
 from accordant_runtime.wire.calls import AccessDenied, ClientError, Disconnected, Unavailable
 from accordant_runtime.wire.directory import Entry
 
@@ -247,7 +248,7 @@ class Administration:
             raise MembershipError(f"{node} cannot be removed: {self._fixed[entry.role]}")
         return entry
 
-    def _settled(self, views: Mapping[NodeId, View]) -> tuple[View, Raft]:
+    def _settled(self, views: Mapping[NodeId, View]) -> tuple[View, RaftState]:
         """Return the leader, if its last change is complete."""
         if not self._is_raft:
             raise MembershipError(
@@ -364,7 +365,7 @@ def _reached(view: View) -> frozenset[NodeId]:
     return view.connected | {view.directory.node}
 
 
-def _current(leader: View, raft: Raft) -> frozenset[NodeId]:
+def _current(leader: View, raft: RaftState) -> frozenset[NodeId]:
     """Return the nodes that can help to commit. A connection may outlast its host."""
     return _reached(leader) & {id for id, index in raft.matched.items() if index >= raft.base}
 
