@@ -237,7 +237,7 @@ RENAMES = {
     },
     "accordant_runtime.cluster.recovery": {"(old / APPLICATION).rename", "(new / file).rename"},
     "accordant_runtime.cluster.cluster": {"data.rename"},
-    "accordant_runtime.storage.log": {"kept.replace"},
+    "accordant_runtime.storage.wal": {"kept.replace"},
     # Not about files.
     "accordant.editor.server": {"session.rename"},
 }

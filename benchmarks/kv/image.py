@@ -21,13 +21,13 @@ from typing import Any, cast
 
 from accordant_runtime.host.application import Node
 from accordant_runtime.host.process import run_as_processes_do
-from accordant_runtime.kv.image import files_of, read
-from accordant_runtime.kv.keeper import Keeper
+from accordant_runtime.kv.compaction import Keeper
 from accordant_runtime.kv.loading import Loading
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.options import Options
+from accordant_runtime.kv.snapshot_format import files_of, read
 from accordant_runtime.replicated.batch import Header, pack
-from accordant_runtime.replicated.parts import Files
+from accordant_runtime.replicated.snapshot_files import Files
 
 from generated import raft
 

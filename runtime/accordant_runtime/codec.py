@@ -29,7 +29,7 @@ from accordant_common.errors import AccordantError
 
 from accordant_runtime.contract import Message, Module, if_idle
 from accordant_runtime.integers import DECIMAL_BITS, show
-from accordant_runtime.large import LARGE, Fingerprint
+from accordant_runtime.large_values import LARGE, Fingerprint
 from accordant_runtime.payloads import PayloadError, pack
 from accordant_runtime.types import (
     BoolShape,

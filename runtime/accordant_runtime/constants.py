@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 from accordant_runtime.contract import Module, NodeId, shared_fields
-from accordant_runtime.draw import Draw, Pool, can_draw, drawer, every
+from accordant_runtime.random_values import Draw, Pool, can_draw, drawer, every
 from accordant_runtime.roster import ClusterError, by_role, nodes, parameters
 from accordant_runtime.shared import (
     SHARED,

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from accordant_runtime.boundary import converted, pack_unhashable
 from accordant_runtime.constants import complete_cluster
 from accordant_runtime.contract import Module
+from accordant_runtime.payload_boundary import converted, pack_unhashable
 from accordant_runtime.roster import ClusterError, by_role, nodes, parameters
 from accordant_runtime.shared import shared_constants
 

@@ -23,7 +23,7 @@ from accordant_runtime.host.identity import identity
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.host.restarts import WHOLE
 from accordant_runtime.host.upgrade import migrate, pending
-from accordant_runtime.large import LARGE
+from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import NOTES, SqliteStore
 

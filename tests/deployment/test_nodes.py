@@ -18,7 +18,7 @@ from accordant_runtime.host import links
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.host.upgrade import UpgradeRefused, migrate, roll_back
 from accordant_runtime.host.upgrade_history import history
-from accordant_runtime.large import LARGE
+from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.wire.frames import frame
 from accordant_runtime.wire.links import ACK, RUN, STATUS

@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 from accordant.emit import emit
-from accordant_runtime.draw import Pool, drawer
 from accordant_runtime.node import Store, keep
+from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.types import Types, freeze
 
 from tests.emit.building import compiled_text, loaded, loaded_text

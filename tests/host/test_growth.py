@@ -7,7 +7,7 @@ import tracemalloc
 from itertools import count
 
 import pytest
-from accordant_runtime.storage.voids import Voids
+from accordant_runtime.storage.lazy_deletion import Voids
 
 from benchmarks.growth import node, send
 from tests.emit.building import loaded

@@ -21,8 +21,8 @@ from accordant_runtime.host.peer import MOST_AT_ONCE
 from accordant_runtime.host.steps import DELIVER
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import Identity, SqliteStore, StoreFailure
+from accordant_runtime.wire.fragments import Assembler
 from accordant_runtime.wire.hello import OLDER, Hello, encode_hello
-from accordant_runtime.wire.pieces import Assembler
 
 from tests.host.applications import Recorder, eventually
 from tests.host.clusters import configure, running

@@ -11,13 +11,13 @@ from random import Random
 from typing import Any
 
 import pytest
-from accordant_runtime.cluster.weather import WeatheredHost
+from accordant_runtime.cluster.message_faults import WeatheredHost
 from accordant_runtime.host import incoming, links
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.links import OVERDRAFT
-from accordant_runtime.large import LARGE
+from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.store import SqliteStore, StoreFailure
-from accordant_runtime.wire import numbers
+from accordant_runtime.wire import number_limits
 from accordant_runtime.wire.frames import frame
 from accordant_runtime.wire.links import ACK, MORE, RUN, RUN_HEADER, STATUS
 from accordant_runtime.wire.messages import MessageCodec
@@ -265,15 +265,15 @@ async def test_a_message_that_cannot_be_encoded_is_kept(
 
 @on_nodes()
 async def test_a_number_that_is_ahead_waits(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(numbers, "highest", lambda: 2**64 - 1)
+    monkeypatch.setattr(number_limits, "highest", lambda: 2**64 - 1)
     await nodes.start("n1")
     await nodes["n1"].request(M.Raise("n2", M.Rank(2**63 + 5)))
     await put(nodes["n1"], "n2", [1])
-    monkeypatch.setattr(numbers, "highest", lambda: 2**63)
+    monkeypatch.setattr(number_limits, "highest", lambda: 2**63)
     await nodes.start("n2")
     await eventually(lambda: nodes["n2"].statistics.refused.get("ahead", 0) > 1)
     assert not nodes["n2"].code.log
-    monkeypatch.setattr(numbers, "highest", lambda: 2**63 + 5)
+    monkeypatch.setattr(number_limits, "highest", lambda: 2**63 + 5)
     await has(nodes, "n2", [99, 1])
 
 

@@ -17,8 +17,8 @@ from accordant_runtime.host.host import Host, Options
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.raft.administration import Administration, MembershipError
-from accordant_runtime.storage.acquaintances import Acquaintances, successor, write_notes
 from accordant_runtime.storage.directory import StorageError
+from accordant_runtime.storage.disk_ids import Acquaintances, successor, write_notes
 from accordant_runtime.wire.calls import AccessDenied
 
 from tests.runtime.building import module_of

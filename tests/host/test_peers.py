@@ -17,7 +17,7 @@ import pytest
 from accordant_runtime.contract import Message
 from accordant_runtime.host.host import Host, Options
 from accordant_runtime.host.logs import node_logger
-from accordant_runtime.wire.count import MOST_VALUES
+from accordant_runtime.wire.fragments import BEGINNING, PIECE, Large, cut
 from accordant_runtime.wire.frames import (
     BYTES,
     DEFAULT_LIMIT,
@@ -36,7 +36,7 @@ from accordant_runtime.wire.hello import (
     encode_refusal,
 )
 from accordant_runtime.wire.messages import MessageCodec
-from accordant_runtime.wire.pieces import BEGINNING, PIECE, Large, cut
+from accordant_runtime.wire.value_count import MOST_VALUES
 
 from tests.host.applications import Recorder, eventually
 from tests.host.clusters import configure

@@ -13,12 +13,12 @@ import pytest
 from accordant_runtime.cluster.disk import written
 from accordant_runtime.codec import Codec
 from accordant_runtime.host.host import Host, HostError, Options
-from accordant_runtime.large import LARGE, Fingerprint, fingerprint
+from accordant_runtime.large_values import LARGE, Fingerprint, fingerprint
 from accordant_runtime.storage.files import PREFIX, ValueFile, ValueFiles
 from accordant_runtime.storage.store import LOG
+from accordant_runtime.wire.fragments import Large, cut
 from accordant_runtime.wire.frames import BYTES
 from accordant_runtime.wire.hello import OLDER, Hello, encode_hello
-from accordant_runtime.wire.pieces import Large, cut
 
 from tests.host.applications import Recorder, eventually
 from tests.host.clusters import configure, running

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from accordant_runtime.kv.image import read, write
+from accordant_runtime.kv.snapshot_format import read, write
 
 from tests.kv.engine import Connected, Engine, request
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from itertools import islice
 
 import pytest
-from accordant_runtime.kv.image import FORMAT, ImageError, read, write
 from accordant_runtime.kv.machine import Machine
+from accordant_runtime.kv.snapshot_format import FORMAT, ImageError, read, write
 from accordant_runtime.replicated.batch import Header, pack
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -12,15 +12,15 @@ from typing import Any, cast
 
 import pytest
 from accordant_runtime.host.application import Node
-from accordant_runtime.kv.image import File, ImageError, files_of, write
-from accordant_runtime.kv.keeper import Keeper
+from accordant_runtime.kv.compaction import Keeper
 from accordant_runtime.kv.loading import Loading
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.options import Options
-from accordant_runtime.replicated import parts
+from accordant_runtime.kv.snapshot_format import File, ImageError, files_of, write
+from accordant_runtime.replicated import snapshot_files
 from accordant_runtime.replicated.batch import Header, pack
 from accordant_runtime.replicated.disk import Disk
-from accordant_runtime.replicated.parts import ASK, GIVE, Files
+from accordant_runtime.replicated.snapshot_files import ASK, GIVE, Files
 from prometheus_client import CollectorRegistry
 
 from tests.host.modules import generated
@@ -159,11 +159,14 @@ def test_a_dead_sender_does_not_block_the_transfer(
         assert second is not None
         await asyncio.wait([first, second])
         assert (first.cancelled(), second.result()) == (True, False)
-        monkeypatch.setattr(parts, "PATIENCE", 0.001)
+        monkeypatch.setattr(snapshot_files, "PATIENCE", 0.001)
         third = files.fetch("successor", wanted)
         assert third is not None
         assert not await third
-        assert asked == ["successor"] * parts.AT_ONCE * parts.TRIES  # not once for every file
+        assert (
+            # Not once for every file.
+            asked == ["successor"] * snapshot_files.AT_ONCE * snapshot_files.TRIES
+        )  # not per file
 
     run(body())
 

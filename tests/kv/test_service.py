@@ -8,12 +8,12 @@ from typing import cast
 import pytest
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.kv.connection import Connection
-from accordant_runtime.kv.image import ImageError, read, write
 from accordant_runtime.kv.local import LOCAL, About, Client, Local
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.remote import pack_replies
 from accordant_runtime.kv.resp import OK, Arguments, Reply
 from accordant_runtime.kv.service import LOG_VARIABLE, application
+from accordant_runtime.kv.snapshot_format import ImageError, read, write
 from accordant_runtime.replicated.batch import Header, pack, pack_commands, read_header, stamp
 
 from generated import raft

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from accordant_runtime.cluster.simulated import SimulatedCluster
-from accordant_runtime.kv.succession import inherited, newest
+from accordant_runtime.kv.disk_replacement import inherited, newest
 from accordant_runtime.node import keep
 
 from tests.host.modules import GENERATED

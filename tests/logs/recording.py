@@ -11,7 +11,7 @@ from accordant.frontend import compile_file
 from accordant_runtime import step as steps
 from accordant_runtime.codec import Codec
 from accordant_runtime.membership import by_role, make_cluster, parameters
-from accordant_runtime.plain import PlainCodec
+from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.shared import encode_shared
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS
 from accordant_runtime.simulation.observer import Observer

@@ -7,7 +7,7 @@ import json
 import pytest
 from accordant.api.modules import module_of
 from accordant_runtime.codec import CodecError
-from accordant_runtime.plain import PlainCodec
+from accordant_runtime.plain_json import PlainCodec
 
 from tests.compiling import compile_text
 

@@ -5,7 +5,7 @@ import pickle
 from accordant.testing.model_based.node import body_of
 from accordant_runtime.contract import clock_drift, if_idle
 from accordant_runtime.node import keep
-from accordant_runtime.plain import PlainCodec
+from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.shared import build_cluster, shared_constants
 from accordant_runtime.types import ListShape, MapShape, spec_name
 

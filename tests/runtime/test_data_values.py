@@ -16,18 +16,18 @@ from accordant.testing.campaign import Plan, reproduce, run_campaign
 from accordant.testing.state_machine import values
 from accordant_runtime.cluster.disk import written
 from accordant_runtime.codec import Codec, CodecError
-from accordant_runtime.draw import Pool, drawer
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import decode_constants
 from accordant_runtime.host.requests import Requests
+from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.step import Request
 from accordant_runtime.storage.store import LOG, Identity, SqliteStore
 from accordant_runtime.storage.values import ValueCodec
 from accordant_runtime.types import Types
-from accordant_runtime.wire.count import MOST_LIST_VALUES
+from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError
 from accordant_runtime.wire.messages import MessageCodec
-from accordant_runtime.wire.pieces import Large
+from accordant_runtime.wire.value_count import MOST_LIST_VALUES
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from accordant_runtime.storage.acquaintances import FILE, Acquaintances, rename_disks
 from accordant_runtime.storage.directory import StorageError
+from accordant_runtime.storage.disk_ids import FILE, Acquaintances, rename_disks
 
 
 def test_notes_are_there_again(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 from accordant_runtime.contract import Write
-from accordant_runtime.large import LARGE
+from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.copying import PREFIX
 
 from tests.storage.test_store import contents, gone, opened, write

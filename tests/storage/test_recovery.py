@@ -8,9 +8,9 @@ import os
 from pathlib import Path
 
 import pytest
-from accordant_runtime.replicated.parts import Files
+from accordant_runtime.replicated.snapshot_files import Files
 from accordant_runtime.storage.directory import APPLICATION, StorageError
-from accordant_runtime.storage.log import LOG, written
+from accordant_runtime.storage.wal import LOG, written
 
 from tests.storage.test_store import contents, crashed, no_room, opened, write
 

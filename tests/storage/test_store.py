@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from accordant_runtime.cluster.disk import written
 from accordant_runtime.contract import Write
-from accordant_runtime.large import LARGE
+from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.directory import LOCK, StorageError
 from accordant_runtime.storage.files import PREFIX, ValueFile
 from accordant_runtime.storage.store import (
@@ -26,7 +26,7 @@ from accordant_runtime.storage.store import (
     SqliteStore,
     StoreFailure,
 )
-from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT
+from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 
 from tests.host.modules import generated
 

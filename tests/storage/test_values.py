@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from accordant_runtime.contract import Module
-from accordant_runtime.draw import Pool, drawer
+from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.storage.values import StoredValueError, ValueCodec
 from accordant_runtime.types import Types
 from hypothesis import given

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import msgspec
-from accordant_runtime.wire.count import has_more
+from accordant_runtime.wire.value_count import has_more
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 

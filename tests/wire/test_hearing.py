@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 import pytest
 from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError
-from accordant_runtime.wire.hearing import Hearing, RoleError
 from accordant_runtime.wire.messages import MessageCodec
+from accordant_runtime.wire.sender_checks import Hearing, RoleError
 
 from tests.host.modules import generated
 from tests.runtime.building import module_of

@@ -8,13 +8,13 @@ from typing import Any
 import msgspec
 import pytest
 from accordant_runtime.contract import Message, Module
-from accordant_runtime.draw import Pool, drawer
-from accordant_runtime.large import LARGE
+from accordant_runtime.large_values import LARGE
+from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.types import IntShape, MapShape, OpaqueShape, OptionShape, Types
-from accordant_runtime.wire.count import MOST_VALUES
+from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError, FrameReader
 from accordant_runtime.wire.messages import Checker, MessageCodec
-from accordant_runtime.wire.pieces import Large
+from accordant_runtime.wire.value_count import MOST_VALUES
 from accordant_runtime.wire.values import UnfitError, from_wire
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from accordant_runtime.types import Types
 from accordant_runtime.wire.messages import Checker, MessageCodec
-from accordant_runtime.wire.numbers import AheadError, highest
+from accordant_runtime.wire.number_limits import AheadError, highest
 from accordant_runtime.wire.values import HIGHEST, UnfitError
 
 from tests.host.modules import generated

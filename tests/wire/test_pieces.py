@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
+from accordant_runtime.wire.fragments import BEGINNING, PIECE, Assembler, Large, cut
 from accordant_runtime.wire.frames import FrameError, FrameReader
-from accordant_runtime.wire.pieces import BEGINNING, PIECE, Assembler, Large, cut
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -30,8 +30,8 @@ from accordant_runtime.contract import (
     most_faulty,
     stopping,
 )
-from accordant_runtime.draw import EXTREMES, boundaries
 from accordant_runtime.membership import by_role, nodes, parameters
+from accordant_runtime.random_values import EXTREMES, boundaries
 from accordant_runtime.schedule import Schedule, dumps, schedule_for
 from accordant_runtime.simulation.clocks import Thresholds
 from accordant_runtime.simulation.replay import Player, Unanswered

@@ -6,10 +6,10 @@
     traces/s1.trace its steps until then
 
 A cluster that is given a backup is given it whole. Its nodes' disks get other names
-(storage/acquaintances.py): so a node that has missed it, or one that was given it alone, is refused
+(storage/disk_ids.py): so a node that has missed it, or one that was given it alone, is refused
 by the others, whoever starts first.
 
-A backup of Raft that is taken over the network has only the leader's directory (host/export.py),
+A backup of Raft that is taken over the network has only the leader's directory (host/backup.py),
 and becomes a new cluster (cluster/recovery.py).
 """
 
@@ -36,9 +36,9 @@ from accordant_runtime.cluster.process import NodeProcess
 from accordant_runtime.contract import NodeId
 from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
 from accordant_runtime.raft.administration import Administration
-from accordant_runtime.storage.acquaintances import rename_disks
 from accordant_runtime.storage.copying import PREFIX, sync_files
 from accordant_runtime.storage.directory import APPLICATION, LOCK, StorageError
+from accordant_runtime.storage.disk_ids import rename_disks
 
 FORMAT: Final = 1
 REMOTE_FORMAT: Final = 2

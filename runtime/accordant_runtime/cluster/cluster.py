@@ -24,11 +24,10 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from accordant_runtime.boundary import boundary_of
 from accordant_runtime.cluster.backup import back_up, restore
-from accordant_runtime.cluster.births import Births
 from accordant_runtime.cluster.driver import NodeDown, Told, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, groups_of
+from accordant_runtime.cluster.forking import Births
 from accordant_runtime.cluster.launch import Launch
 from accordant_runtime.cluster.members import Membership
 from accordant_runtime.cluster.plan import Layout, configure, hold, member, write_view
@@ -46,6 +45,7 @@ from accordant_runtime.host.config import Address, ClusterConfig
 from accordant_runtime.host.requests import Requests
 from accordant_runtime.integers import show
 from accordant_runtime.load import LoadError, ModuleLike, load, locate
+from accordant_runtime.payload_boundary import boundary_of
 from accordant_runtime.storage.directory import DirectoryLock, unusable
 
 CONNECT_SECONDS: Final = 30.0

@@ -16,11 +16,11 @@ from typing import Any, Final
 
 import msgspec
 
-from accordant_runtime.boundary import boundary_of
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown, WentDown
 from accordant_runtime.cluster.errors import ClusterFailure, Unanswered
 from accordant_runtime.codec import Codec, CodecError
+from accordant_runtime.payload_boundary import boundary_of
 
 SOCKET: Final = "control.sock"
 _MISTAKES: Final = (ClusterFailure, NodeDown, ValueError, msgspec.DecodeError, CodecError)

@@ -15,8 +15,8 @@ from typing import Any
 
 from accordant_runtime.contract import Module, Write
 from accordant_runtime.storage.copying import Copy
-from accordant_runtime.storage.log import written as written
 from accordant_runtime.storage.store import LOG, Identity, SqliteStore, Store, notes_of
+from accordant_runtime.storage.wal import written as written
 
 StoreFactory = Callable[[Path, Module, Identity], Store]
 

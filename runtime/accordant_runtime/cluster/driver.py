@@ -12,11 +12,11 @@ from typing import Any, Protocol
 
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.boundary import converted, pack_setting
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.integers import show
+from accordant_runtime.payload_boundary import converted, pack_setting
 from accordant_runtime.payloads import PayloadError
 
 

@@ -47,7 +47,7 @@ class Birth(msgspec.Struct, frozen=True):
 
 
 BIRTH_DESCRIPTORS: Final = 4
-"""What comes with it; see nursery.py."""
+"""What comes with it; see fork_server.py."""
 
 
 class Order(msgspec.Struct, frozen=True, omit_defaults=True):

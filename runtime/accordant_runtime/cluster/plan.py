@@ -45,7 +45,7 @@ from accordant_runtime.host.creation import create_data, is_created
 from accordant_runtime.host.directory import read_directory
 from accordant_runtime.membership import ClusterError, make_cluster, nodes, parameters
 from accordant_runtime.shared import encode_shared
-from accordant_runtime.storage.count import read_count
+from accordant_runtime.storage.counter_file import read_count
 from accordant_runtime.storage.directory import (
     DirectoryInUse,
     DirectoryLock,

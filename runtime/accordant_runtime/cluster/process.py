@@ -14,9 +14,9 @@ from typing import Any, Final, Literal, TypeAlias
 
 import msgspec
 
-from accordant_runtime.cluster.births import Births, Born
 from accordant_runtime.cluster.driver import NodeDown, WentDown
 from accordant_runtime.cluster.errors import ClusterFailure
+from accordant_runtime.cluster.forking import Births, Born
 from accordant_runtime.cluster.launch import (
     LONGEST_LINE,
     Launch,

@@ -29,9 +29,9 @@ from accordant_runtime.host.creation import ORIGIN
 from accordant_runtime.host.identity import identity
 from accordant_runtime.host.upgrade import migrate
 from accordant_runtime.host.zero import choose
-from accordant_runtime.kv.succession import is_raft
+from accordant_runtime.kv.disk_replacement import is_raft
 from accordant_runtime.raft_state import reconfigurable
-from accordant_runtime.storage import acquaintances
+from accordant_runtime.storage import disk_ids
 from accordant_runtime.storage.copying import sync_files
 from accordant_runtime.storage.directory import (
     APPLICATION,
@@ -42,7 +42,7 @@ from accordant_runtime.storage.directory import (
 )
 from accordant_runtime.storage.store import COMMITS, DATABASE, LOG, NOTES, SqliteStore, StoreFailure
 
-_FILES: Final = COMMITS, APPLICATION, directory.FILE, LOG, DATABASE, acquaintances.FILE
+_FILES: Final = COMMITS, APPLICATION, directory.FILE, LOG, DATABASE, disk_ids.FILE
 """In the order in which they are put in place: from the first on, a node refuses to start without
 the database."""
 _STAGING: Final = "restore.accordant-partial"
@@ -140,7 +140,7 @@ def _found(
                 store.commit(rows, incarnation=1)  # so its first start is one after a crash
             owners = choose(module, founding)[0]
             directory.write_directory(new, directory.recorded(founding, id, owners, None))
-            acquaintances.Acquaintances(new)
+            disk_ids.Acquaintances(new)
             if (old / APPLICATION).exists():
                 (old / APPLICATION).rename(new / APPLICATION)
             sync_files(new)

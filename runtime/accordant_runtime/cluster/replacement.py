@@ -1,7 +1,7 @@
 """Nodes whose disks are gone get new ones, with what the others have: in Raft, whose servers agree.
 
-The cluster is down meanwhile. What a lost server begins with is said in kv/succession.py. The
-others keep all that they have, and learn the name of the new disk (storage/acquaintances.py), so
+The cluster is down meanwhile. What a lost server begins with is said in kv/disk_replacement.py. The
+others keep all that they have, and learn the name of the new disk (storage/disk_ids.py), so
 the old one is refused if it turns up again.
 """
 
@@ -24,11 +24,11 @@ from accordant_runtime.host.config import ClusterConfig, ConfigError, read_confi
 from accordant_runtime.host.directory import Directory, combine, read_directory, write_directory
 from accordant_runtime.host.identity import identity
 from accordant_runtime.host.members import Removed
-from accordant_runtime.kv.succession import inherited, is_raft, newest
+from accordant_runtime.kv.disk_replacement import inherited, is_raft, newest
 from accordant_runtime.raft_state import reconfigurable
-from accordant_runtime.storage.acquaintances import Acquaintances, successor, write_notes
 from accordant_runtime.storage.copying import link_files, sync_files
 from accordant_runtime.storage.directory import APPLICATION, StorageError
+from accordant_runtime.storage.disk_ids import Acquaintances, successor, write_notes
 from accordant_runtime.storage.store import DATABASE, SqliteStore, StoreFailure
 
 ASIDE: Final = "before-replace-"

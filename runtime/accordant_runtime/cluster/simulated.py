@@ -20,7 +20,6 @@ from random import Random
 from types import TracebackType
 from typing import Any, Final, Protocol
 
-from accordant_runtime.boundary import boundary_of
 from accordant_runtime.cluster.driver import NodeDown, Told, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, Violated, groups_of, unknown_node
 from accordant_runtime.cluster.plan import cluster_with
@@ -48,6 +47,7 @@ from accordant_runtime.load import LoadError, ModuleLike, load
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.membership import nodes as members_of
 from accordant_runtime.node import Node
+from accordant_runtime.payload_boundary import boundary_of
 from accordant_runtime.schedule import encode_step
 from accordant_runtime.simulation.clocks import Clocks
 from accordant_runtime.simulation.faults import Latency

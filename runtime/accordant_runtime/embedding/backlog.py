@@ -15,8 +15,8 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from accordant_runtime.contract import Message
-from accordant_runtime.counterparts import translated
 from accordant_runtime.embedding.endpoint import Outputs
+from accordant_runtime.module_copies import translated
 
 GRACE: Final = 60.0
 """Seconds after the start during which redelivered outputs are kept beyond the limit."""

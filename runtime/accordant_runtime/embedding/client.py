@@ -15,10 +15,8 @@ from pathlib import Path
 from random import random
 from typing import Any, Final, Self
 
-from accordant_runtime.boundary import boundary_of
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Message, Module, NodeId, legacy_hash
-from accordant_runtime.counterparts import adopted, translated
 from accordant_runtime.embedding.blocking import Blocking, BlockingClient
 from accordant_runtime.embedding.endpoint import TIMEOUT, Endpoint, Outputs, configuration
 from accordant_runtime.host.application import RequestError
@@ -32,6 +30,8 @@ from accordant_runtime.host.requests import Requests
 from accordant_runtime.host.tls import client_context
 from accordant_runtime.integers import show
 from accordant_runtime.load import ModuleLike, load
+from accordant_runtime.module_copies import adopted, translated
+from accordant_runtime.payload_boundary import boundary_of
 from accordant_runtime.payloads import PayloadError
 from accordant_runtime.versions import upgrade_from
 from accordant_runtime.wire.calls import ClientError, Disconnected, OutputsMissed, Unavailable

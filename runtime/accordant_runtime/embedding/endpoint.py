@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Any, Final, Self, TypeVar, overload
 
 from accordant_runtime.contract import Message, Module, NodeId
-from accordant_runtime.counterparts import counterpart, translated
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
 from accordant_runtime.host.config import ClusterConfig, read_config
 from accordant_runtime.integers import show
+from accordant_runtime.module_copies import counterpart, translated
 
 TIMEOUT: Final = 10.0
 """The default timeout of requests and calls, in seconds."""

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any, Final, Self
 
 from accordant_runtime.contract import Message, Module, NodeId
-from accordant_runtime.counterparts import counterpart
 from accordant_runtime.embedding.backlog import Backlog, LocalOutputs
 from accordant_runtime.embedding.blocking import Blocking
 from accordant_runtime.embedding.endpoint import Endpoint, configuration
@@ -22,6 +21,7 @@ from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.load import ModuleLike, load
+from accordant_runtime.module_copies import counterpart
 
 KEEP: Final = 10_000
 _LEVELS: Final = "debug", "info", "warning", "error", "critical"

@@ -11,9 +11,9 @@ from collections.abc import Awaitable, Callable, Hashable, Iterator
 from contextlib import contextmanager
 from typing import Any, TypeAlias
 
-from accordant_runtime.boundary import boundary_of
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.host.application import Application, Node, RequestError
+from accordant_runtime.payload_boundary import boundary_of
 from accordant_runtime.types import Types
 
 Where: TypeAlias = Callable[[Any], object]

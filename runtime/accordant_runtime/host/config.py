@@ -41,11 +41,11 @@ from typing import Any, Final, TypeVar
 from accordant_common.errors import AccordantError
 from accordant_common.text_files import TextError, read_data
 
-from accordant_runtime.boundary import converted, pack_setting
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.constants import require_assumptions
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.membership import ClusterError
+from accordant_runtime.payload_boundary import converted, pack_setting
 from accordant_runtime.payloads import PayloadError
 from accordant_runtime.roster import fixed_roles, refusal
 from accordant_runtime.shared import build_cluster, decode_shared, shared_constants
@@ -60,8 +60,8 @@ from accordant_runtime.types import (
     by_argument,
     spec_name,
 )
+from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.messages import Checker
-from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.values import UnfitError
 
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}")

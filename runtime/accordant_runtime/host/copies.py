@@ -24,8 +24,8 @@ from typing import Final
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.storage.copying import PREFIX, Copy, sync_files
-from accordant_runtime.storage.log import DATABASE, LOG, file_size
 from accordant_runtime.storage.store import BEGINNING, Store
+from accordant_runtime.storage.wal import DATABASE, LOG, file_size
 
 PATIENCE: Final = 2.0
 _SLICE: Final = 0.002

@@ -1,8 +1,9 @@
 """Creating a node's data: an explicit step, taken once, before the node's first start.
 
 A node cannot tell an empty directory that is new from one that has replaced a lost disk, and its
-peers can only if they have met the old disk (`disks.py`). Starting from nothing would forget votes
-and acknowledged writes. So with `require_init` in the cluster file, a start never creates data.
+peers can only if they have met the old disk (`disk_checks.py`). Starting from nothing would forget
+votes and acknowledged writes. So with `require_init` in the cluster file, a start never creates
+data.
 """
 
 from __future__ import annotations
@@ -19,8 +20,8 @@ from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.directory import recorded, write_directory
 from accordant_runtime.host.identity import identity
 from accordant_runtime.host.zero import choose
-from accordant_runtime.storage.acquaintances import FILE, Acquaintances
 from accordant_runtime.storage.directory import StorageError, unusable
+from accordant_runtime.storage.disk_ids import FILE, Acquaintances
 from accordant_runtime.storage.store import DATABASE, Identity, MissingData, SqliteStore, Store
 
 ORIGIN: Final = "origin"

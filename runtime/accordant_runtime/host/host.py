@@ -44,7 +44,7 @@ from accordant_runtime.host.copies import Copies
 from accordant_runtime.host.creation import ORIGIN, open_data
 from accordant_runtime.host.credentials import Credentials
 from accordant_runtime.host.directory import effective
-from accordant_runtime.host.disks import Disks
+from accordant_runtime.host.disk_checks import Disks
 from accordant_runtime.host.drift import DriftMonitor
 from accordant_runtime.host.events import DELIVER, REQUEST
 from accordant_runtime.host.identity import assumed, identity, shared
@@ -67,18 +67,18 @@ from accordant_runtime.host.statistics import MetricsServer, Statistics, Variabl
 from accordant_runtime.host.steps import Steps
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
-from accordant_runtime.large import LARGE, large_parts
+from accordant_runtime.large_values import LARGE, large_parts
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
-from accordant_runtime.storage.count import CountFile, read_count
+from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import APPLICATION, StorageError, is_full
 from accordant_runtime.storage.store import Identity, OtherVersion, SqliteStore, Store, notes_of
+from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FrameError
 from accordant_runtime.wire.hello import NEWEST, Hello
 from accordant_runtime.wire.links import LinkError
 from accordant_runtime.wire.messages import Body
-from accordant_runtime.wire.numbers import AheadError
-from accordant_runtime.wire.pieces import Large
+from accordant_runtime.wire.number_limits import AheadError
 from accordant_runtime.wire.versions import Discarded, message_codec
 
 TAKEN: Final = "taken"

@@ -1,7 +1,7 @@
 """The receiving end of a durable link: it passes on each message once, in order.
 
 A message that is not ready for its step holds up those behind it, where a message on a default link
-would be dropped or overtaken: while its numbers are ahead (`wire/numbers.py`), while the
+would be dropped or overtaken: while its numbers are ahead (`wire/number_limits.py`), while the
 application prepares for it, and while its large values are written. The sender's window bounds
 what waits here, so the connection is still read and acknowledgements keep arriving.
 """
@@ -19,11 +19,11 @@ from accordant_runtime.host.admission import Admission
 from accordant_runtime.host.events import LINKED, STAGED, Event
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.staging import Staging
-from accordant_runtime.large import LARGE, large_parts
+from accordant_runtime.large_values import LARGE, large_parts
 from accordant_runtime.storage.files import ValueFile
 from accordant_runtime.wire.frames import KIND_SIZE, FrameError, FrameReader
 from accordant_runtime.wire.links import OVERHEAD, WINDOW, LinkError
-from accordant_runtime.wire.numbers import AheadError
+from accordant_runtime.wire.number_limits import AheadError
 from accordant_runtime.wire.versions import SKIP, VERSION, Discarded, skipped
 
 RETRY_SECONDS: Final = 0.5

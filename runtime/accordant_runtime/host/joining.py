@@ -29,8 +29,8 @@ from accordant_runtime.host.members import Removed
 from accordant_runtime.host.tls import dial_context
 from accordant_runtime.raft_state import RaftState
 from accordant_runtime.roster import open_roles, refusal
-from accordant_runtime.storage.acquaintances import unrelated, write_notes
 from accordant_runtime.storage.directory import StorageError, unusable
+from accordant_runtime.storage.disk_ids import unrelated, write_notes
 from accordant_runtime.storage.store import DATABASE, Identity, SqliteStore, Store
 from accordant_runtime.wire.calls import ClientError
 from accordant_runtime.wire.directory import Entry

@@ -31,6 +31,7 @@ from accordant_runtime.host.outgoing import OUTBOX, Loopback, Note, Outgoing, Pa
 from accordant_runtime.host.peer import MOST_AT_ONCE, Peer
 from accordant_runtime.host.upgrade_links import RunTranslator
 from accordant_runtime.versions import other_versions
+from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FrameError, frame
 from accordant_runtime.wire.links import (
     ACK,
@@ -42,7 +43,6 @@ from accordant_runtime.wire.links import (
     LinkError,
     run_frames,
 )
-from accordant_runtime.wire.pieces import Large
 from accordant_runtime.wire.versions import Discarded, kinds
 
 OPEN, HALF, FULL = range(3)

@@ -39,13 +39,13 @@ from accordant_runtime.host.directory import (
     text_of,
     write_directory,
 )
-from accordant_runtime.host.disks import Disks
+from accordant_runtime.host.disk_checks import Disks
 from accordant_runtime.host.identity import identity, shared
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.raft_state import in_configuration
 from accordant_runtime.roster import open_roles, refusal
-from accordant_runtime.storage.acquaintances import generation
 from accordant_runtime.storage.directory import StorageError
+from accordant_runtime.storage.disk_ids import generation
 from accordant_runtime.wire.directory import Entry, encode_directory
 from accordant_runtime.wire.frames import FrameError
 

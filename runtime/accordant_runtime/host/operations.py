@@ -7,7 +7,7 @@ from typing import Final
 
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Message
-from accordant_runtime.host import calling, export, membership
+from accordant_runtime.host import backup, calling, membership
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.client_codec import ClientCodec, client_codec
 from accordant_runtime.host.sessions import Call, Operation
@@ -85,7 +85,7 @@ OPERATIONS: Final[dict[str, Operation]] = {
     "status": Operation(_status, (CLIENT, NODE)),
     "members": Operation(membership.view, (NODE,)),
     "retire": Operation(membership.retire),
-    "backup": Operation(export.send_copy),
+    "backup": Operation(backup.send_copy),
     "request": Operation(_request, (CLIENT,)),
     "call": Operation(_call, (CLIENT,)),
     "outputs": Operation(_outputs, (CLIENT,)),

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.frames import DEFAULT_LIMIT
-from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,9 +17,9 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.storage.values import ValueCodec
+from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FrameError, head
 from accordant_runtime.wire.links import OVERHEAD, RUN_SIZE, WINDOW, LinkError
-from accordant_runtime.wire.pieces import Large
 
 Note: TypeAlias = Callable[[object, object], None]
 """Adds a note to the next commit, or deletes it if the value is None."""

@@ -32,8 +32,8 @@ from typing import Final, Protocol
 from accordant_runtime.contract import Message, NodeId
 from accordant_runtime.host.config import Address
 from accordant_runtime.host.statistics import Statistics
+from accordant_runtime.wire.fragments import Large, cut
 from accordant_runtime.wire.frames import BYTES, KIND_SIZE, frame
-from accordant_runtime.wire.pieces import Large, cut
 
 MOST_AT_ONCE: Final = 2 * 1024 * 1024
 """So many bytes of large messages, about, are written to a peer in one turn of the event loop."""

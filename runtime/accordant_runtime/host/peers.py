@@ -38,6 +38,7 @@ from accordant_runtime.host.tls import Alerting, certified
 from accordant_runtime.host.upgrade_peers import AGAIN, Dialects
 from accordant_runtime.wire.calls import CLIENT
 from accordant_runtime.wire.directory import DIRECTORY, Entry, decode_directory, encode_directory
+from accordant_runtime.wire.fragments import BEGINNING, PIECE, Assembler, Large
 from accordant_runtime.wire.frames import BYTES, FIRST_MESSAGE, REFUSAL, FrameError, FrameReader
 from accordant_runtime.wire.hello import (
     DISK,
@@ -59,7 +60,6 @@ from accordant_runtime.wire.hello import (
 from accordant_runtime.wire.hello import LIMIT as HELLO_LIMIT
 from accordant_runtime.wire.links import LinkError
 from accordant_runtime.wire.messages import Body
-from accordant_runtime.wire.pieces import BEGINNING, PIECE, Assembler, Large
 
 HANDSHAKE_SECONDS: Final = 5.0
 MOST_STRANGERS: Final = 256

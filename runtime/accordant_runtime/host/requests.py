@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from accordant_runtime.boundary import Boundary
 from accordant_runtime.contract import Message, Module, NodeId
-from accordant_runtime.counterparts import adopted
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.integers import show
+from accordant_runtime.module_copies import adopted
+from accordant_runtime.payload_boundary import Boundary
 from accordant_runtime.payloads import PayloadError
 from accordant_runtime.types import NodeShape, Types, inside
+from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.messages import Checker
-from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.values import Nodes, UnfitError
 
 LARGEST: Final = DEFAULT_MESSAGE_LIMIT // 2

@@ -55,7 +55,7 @@ from accordant_runtime.host.links import Links
 from accordant_runtime.host.node_clock import ClockedTimers, NodeClock
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.restarts import PAUSED, TIMERS, WHOLE, Beginning, RunningTimers
-from accordant_runtime.host.states import States
+from accordant_runtime.host.state_log import States
 from accordant_runtime.host.statistics import Statistics
 from accordant_runtime.host.timers import Timers
 from accordant_runtime.host.trace import Trace
@@ -64,7 +64,7 @@ from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Ti
 from accordant_runtime.storage.files import ValueFile
 from accordant_runtime.storage.store import NOTES, Store
 from accordant_runtime.types import Types
-from accordant_runtime.wire.pieces import Large
+from accordant_runtime.wire.fragments import Large
 
 _FAILURES: Final = Exception, asyncio.CancelledError
 """Steps run in no task, so a `CancelledError` there is an error of the application."""

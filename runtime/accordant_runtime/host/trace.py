@@ -51,7 +51,7 @@ from accordant_common.files import naming, write_all
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Effects, Module, NodeId
 from accordant_runtime.host.config import ConfigError
-from accordant_runtime.large import Fingerprint, fingerprint
+from accordant_runtime.large_values import Fingerprint, fingerprint
 from accordant_runtime.membership import by_role, parameters
 from accordant_runtime.schedule import encode_step
 from accordant_runtime.shared import encode_shared

@@ -1,7 +1,7 @@
 """Converting a node's data directory between versions of a spec, while the node is down.
 
 The newer module does it in both directions. Everything that depends on the version is in the store,
-which one transaction rewrites (`storage/rewriting.py`). The clock, the links' counts, the disk's
+which one transaction rewrites (`storage/migration.py`). The clock, the links' counts, the disk's
 name and the application's files mean the same in every version, and stay as they are.
 """
 
@@ -25,7 +25,7 @@ from accordant_runtime.host.upgrade_history import VERSIONS, earlier_config, his
 from accordant_runtime.host.upgrade_links import convert_outboxes
 from accordant_runtime.outbox import DISCARDED
 from accordant_runtime.storage.directory import StorageError
-from accordant_runtime.storage.rewriting import RewritableStore
+from accordant_runtime.storage.migration import RewritableStore
 from accordant_runtime.storage.store import (
     DATABASE,
     NOTES,

@@ -23,9 +23,9 @@ from accordant_runtime.host.identity import assumed, shared
 from accordant_runtime.host.peer import Peer
 from accordant_runtime.host.upgrade_history import earlier_config, history, left
 from accordant_runtime.versions import other_versions, upgrade_from
+from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import BYTES, FrameError
 from accordant_runtime.wire.messages import MessageCodec
-from accordant_runtime.wire.pieces import Large
 from accordant_runtime.wire.versions import VersionedCodec, frames
 
 AGAIN: Final = "this node has a newer version of the spec, and accepts the next attempt"

@@ -1,4 +1,4 @@
-"""The store's implementation of `replicated.machine.Snapshots`; image.py has the format.
+"""The store's implementation of `replicated.machine.Snapshots`; snapshot_format.py has the format.
 
 A snapshot is written in slices of a few milliseconds, with pauses in which the node works. Each
 part of a large state is on the disk before the next is made, so the snapshot is never whole in
@@ -12,7 +12,9 @@ from collections.abc import Mapping
 from struct import error as struct_error
 from typing import Final
 
-from accordant_runtime.kv.image import (
+from accordant_runtime.kv.keyspace import END, Frozen
+from accordant_runtime.kv.machine import Machine
+from accordant_runtime.kv.snapshot_format import (
     add,
     cut,
     finish,
@@ -23,12 +25,10 @@ from accordant_runtime.kv.image import (
     pieces_of,
     whole,
 )
-from accordant_runtime.kv.image import files_of as files_of
-from accordant_runtime.kv.image import read as read
-from accordant_runtime.kv.keyspace import END, Frozen
-from accordant_runtime.kv.machine import Machine
-from accordant_runtime.replicated.parts import File, Files, ImageError
+from accordant_runtime.kv.snapshot_format import files_of as files_of
+from accordant_runtime.kv.snapshot_format import read as read
 from accordant_runtime.replicated.slices import Slices
+from accordant_runtime.replicated.snapshot_files import File, Files, ImageError
 
 _SLICE: Final = 0.002
 _PAUSE: Final = 0.004

@@ -20,10 +20,10 @@ from typing import Any, Final, TypeVar
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.contract import NodeId
+from accordant_runtime.host.backup import receive_copy
 from accordant_runtime.host.channel import Channel
 from accordant_runtime.host.config import Address, ClusterConfig
 from accordant_runtime.host.directory import address_of
-from accordant_runtime.host.export import receive_copy
 from accordant_runtime.host.joining import View, ask_view
 from accordant_runtime.host.tls import client_context
 from accordant_runtime.raft_state import RaftState

@@ -21,7 +21,7 @@ from prometheus_client import Gauge
 
 from accordant_runtime.host.application import Node
 from accordant_runtime.replicated.members import voters
-from accordant_runtime.replicated.parts import reserve
+from accordant_runtime.replicated.snapshot_files import reserve
 
 FULL: Final = b"F"
 """A message: this node's disk is full (1), or no longer (0)."""

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from typing import Any, Final, Generic
 
 from accordant_runtime.replicated.machine import M, Snapshots
-from accordant_runtime.replicated.parts import Files
 from accordant_runtime.replicated.slices import Slices
+from accordant_runtime.replicated.snapshot_files import Files
 
 _SLICE: Final = 0.02
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any, Protocol, TypeVar
 
 from accordant_runtime.replicated.batch import Applied, Arguments, Header
-from accordant_runtime.replicated.parts import File, Files
+from accordant_runtime.replicated.snapshot_files import File, Files
 
 
 class StateMachine(Protocol):

@@ -37,10 +37,10 @@ from accordant_runtime.replicated.objects import (
     head_of,
     is_interrupt,
 )
-from accordant_runtime.replicated.parts import ImageError
 from accordant_runtime.replicated.replay import ADVICE, Replay
 from accordant_runtime.replicated.reports import RECENT, Report, Reports
 from accordant_runtime.replicated.service import Service
+from accordant_runtime.replicated.snapshot_files import ImageError
 from accordant_runtime.replicated.tuning import Tuning
 from accordant_runtime.replicated.waiting import DOWN, NOT_MEMBER, Failure
 

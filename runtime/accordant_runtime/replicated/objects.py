@@ -46,7 +46,7 @@ from accordant_runtime.replicated.errors import (
     returned,
 )
 from accordant_runtime.replicated.leases import Leases
-from accordant_runtime.replicated.parts import File, Files, ImageError
+from accordant_runtime.replicated.snapshot_files import File, Files, ImageError
 from accordant_runtime.replicated.watch import Watch
 
 INVOKE: Final = b"invoke"

@@ -28,7 +28,7 @@ from accordant_runtime.replicated.objects import (
     skipping,
 )
 from accordant_runtime.replicated.outcomes import Outcomes
-from accordant_runtime.replicated.parts import ImageError
+from accordant_runtime.replicated.snapshot_files import ImageError
 
 ADVICE: Final = (
     "A method is not deterministic or was changed without a new version, or a read changes the "

@@ -8,10 +8,10 @@ from typing import Any, Generic
 
 from accordant_runtime.host.application import Node
 from accordant_runtime.replicated.batch import Arguments, Header
-from accordant_runtime.replicated.keeper import Keeper
+from accordant_runtime.replicated.compaction import Keeper
 from accordant_runtime.replicated.loading import Loading
 from accordant_runtime.replicated.machine import M, Snapshots
-from accordant_runtime.replicated.parts import Files
+from accordant_runtime.replicated.snapshot_files import Files
 from accordant_runtime.replicated.tuning import Tuning
 
 

@@ -18,9 +18,9 @@ certainly not executed (`CLUSTERDOWN`) or nobody can tell (`UNCERTAIN`).
 Batches carry the log's time, which the leader gives them (`clock.py`). A node that is neither a
 voter nor a learner refuses its clients, and the leader takes nothing from it.
 
-The log does not grow for ever: now and then the state is handed to the protocol (`keeper.py`). A
-node that is given such a state in place of entries never sees their results. Of a batch of its own
-among them it knows only that it was executed.
+The log does not grow for ever: now and then the state is handed to the protocol (`compaction.py`).
+A node that is given such a state in place of entries never sees their results. Of a batch of its
+own among them it knows only that it was executed.
 """
 
 from __future__ import annotations

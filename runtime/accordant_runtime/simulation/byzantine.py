@@ -14,8 +14,8 @@ from random import Random
 from typing import Any
 
 from accordant_runtime.contract import Message, Module, NodeId, forgeable, most_faulty
-from accordant_runtime.draw import Draw, Pool, drawer
 from accordant_runtime.membership import by_role, nodes, parameters
+from accordant_runtime.random_values import Draw, Pool, drawer
 from accordant_runtime.step import Forge
 from accordant_runtime.types import (
     ClassShape,

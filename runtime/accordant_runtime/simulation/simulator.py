@@ -19,7 +19,6 @@ from heapq import heappop
 from random import Random
 from typing import Any, Final
 
-from accordant_runtime.boundary import boundary_of, pack_constants, pack_simulated
 from accordant_runtime.constants import draw_constants
 from accordant_runtime.contract import (
     Effects,
@@ -36,17 +35,18 @@ from accordant_runtime.contract import (
 from accordant_runtime.effects import CarryOut, ContractError, Interrupted, Questions, carrier
 from accordant_runtime.membership import ClusterError, nodes
 from accordant_runtime.node import Node
+from accordant_runtime.payload_boundary import boundary_of, pack_constants, pack_simulated
 from accordant_runtime.schedule import Schedule, schedule_for
 from accordant_runtime.shared import check_shared
 from accordant_runtime.simulation.byzantine import Adversary
-from accordant_runtime.simulation.declared import DeclaredWorld
 from accordant_runtime.simulation.fault_injection import Mishaps
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults, weather
+from accordant_runtime.simulation.linked_world import DeclaredWorld
 from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.observer import Observer, Witness
 from accordant_runtime.simulation.record import Record, steps_of
 from accordant_runtime.simulation.rollout import Rollout, with_first_versions
-from accordant_runtime.simulation.turns import Turns
+from accordant_runtime.simulation.timer_fairness import Turns
 from accordant_runtime.simulation.workload import (
     Application,
     RandomApplication,

@@ -11,8 +11,8 @@ from random import Random
 from typing import Any, Protocol
 
 from accordant_runtime.contract import Message, Module, NodeId
-from accordant_runtime.draw import Draw, Pool, chooser, drawer
 from accordant_runtime.membership import by_role, nodes, parameters
+from accordant_runtime.random_values import Draw, Pool, chooser, drawer
 from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.types import Types
 

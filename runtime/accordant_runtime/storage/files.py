@@ -30,7 +30,7 @@ from typing import Final, TypeAlias
 
 from accordant_common.files import naming, sync, sync_directory, write_all
 
-from accordant_runtime.large import Fingerprint, fingerprint
+from accordant_runtime.large_values import Fingerprint, fingerprint
 
 PREFIX: Final = "value-"
 _PIECE: Final = 1024 * 1024

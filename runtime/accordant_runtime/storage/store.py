@@ -1,6 +1,6 @@
 """The store of a node: its durable state, one row per variable, map entry or set element.
 
-An entry that is as it was at first has no row, or will soon have none (`storage/voids.py`):
+An entry that is as it was at first has no row, or will soon have none (`storage/lazy_deletion.py`):
 what a node has forgotten is gone from the disk too.
 
 SQLite keeps it, in WAL mode with `synchronous=FULL`: a commit has returned only after its bytes
@@ -31,7 +31,7 @@ commit has only references to write, and takes no longer than any other.
 
 A write that fails is never tried again: after a failed sync nobody knows what is on the disk. The
 store is done for then, and so is the node. The next process may read what that one wrote and never
-synced, so opening a store first makes its whole directory durable (`storage/log.py`).
+synced, so opening a store first makes its whole directory durable (`storage/wal.py`).
 """
 
 from __future__ import annotations
@@ -53,13 +53,15 @@ from accordant_common.files import sync_directory
 
 from accordant_runtime.contract import Module, Write, legacy_hash
 from accordant_runtime.storage.copying import Copy, link_files, remove_copies
-from accordant_runtime.storage.count import CountFile, read_count
+from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import LOCK, DirectoryLock, StorageError, sync_data
 from accordant_runtime.storage.files import Place, ValueFiles
-from accordant_runtime.storage.log import DATABASE as DATABASE
-from accordant_runtime.storage.log import KEPT as KEPT
-from accordant_runtime.storage.log import LOG as LOG
-from accordant_runtime.storage.log import (
+from accordant_runtime.storage.lazy_deletion import Voids
+from accordant_runtime.storage.values import StoredValueError, ValueCodec
+from accordant_runtime.storage.wal import DATABASE as DATABASE
+from accordant_runtime.storage.wal import KEPT as KEPT
+from accordant_runtime.storage.wal import LOG as LOG
+from accordant_runtime.storage.wal import (
     ROOM,
     file_size,
     keep_room,
@@ -68,8 +70,6 @@ from accordant_runtime.storage.log import (
     make_room,
     settle_log,
 )
-from accordant_runtime.storage.values import StoredValueError, ValueCodec
-from accordant_runtime.storage.voids import Voids
 from accordant_runtime.versions import other_versions, upgrade_from
 
 FORMAT: Final = 3

@@ -19,7 +19,7 @@ import msgspec
 from accordant_runtime.contract import Module
 from accordant_runtime.frozen import FrozenMap, is_frozen_map
 from accordant_runtime.integers import PACKED, from_bytes, show, to_bytes
-from accordant_runtime.large import LARGE
+from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.files import ValueFileError, ValueFiles
 from accordant_runtime.types import Types
 

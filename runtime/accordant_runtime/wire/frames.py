@@ -20,7 +20,7 @@ BYTES: Final = 2
 SHARED: Final = 5
 FIRST_MESSAGE: Final = 16
 """Kinds: a handshake, its refusal, bytes of the application, what nodes share, and from here on the
-protocol's messages in the order of the module's table. Those of `wire/pieces.py` lie between."""
+protocol's messages in the order of the module's table. Those of `wire/fragments.py` lie between."""
 
 KIND_SIZE: Final = 2
 """What a frame has after its length, besides the body."""

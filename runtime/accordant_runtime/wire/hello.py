@@ -31,7 +31,7 @@ NEWEST: Final = 4
 DISK: Final = "disk"
 KNOWN: Final = "known disk"
 """What is said beside that, and is another thing for each: the names of the directory of who says
-it, and of the other one's, as it has noted that (storage/acquaintances.py)."""
+it, and of the other one's, as it has noted that (storage/disk_ids.py)."""
 
 FOREIGN: Final = (
     "it belongs to another cluster with the same node names, whose data directories are different; "

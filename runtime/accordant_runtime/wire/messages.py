@@ -16,7 +16,7 @@ import msgspec
 
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.integers import INPUT_BITS, show
-from accordant_runtime.large import LARGE, large_parts
+from accordant_runtime.large_values import LARGE, large_parts
 from accordant_runtime.types import (
     ClassShape,
     ListShape,
@@ -27,11 +27,11 @@ from accordant_runtime.types import (
     Types,
     inside,
 )
-from accordant_runtime.wire.count import MOST_LIST_VALUES, MOST_VALUES, has_more
+from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT, Large
 from accordant_runtime.wire.frames import DEFAULT_LIMIT, FIRST_MESSAGE, KIND_SIZE, FrameError, frame
-from accordant_runtime.wire.hearing import Hearing
-from accordant_runtime.wire.numbers import decoders
-from accordant_runtime.wire.pieces import DEFAULT_MESSAGE_LIMIT, Large
+from accordant_runtime.wire.number_limits import decoders
+from accordant_runtime.wire.sender_checks import Hearing
+from accordant_runtime.wire.value_count import MOST_LIST_VALUES, MOST_VALUES, has_more
 from accordant_runtime.wire.values import (
     Convert,
     Nodes,

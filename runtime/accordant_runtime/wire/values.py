@@ -55,7 +55,7 @@ Nodes: TypeAlias = Mapping[NodeId, str] | Sequence[NodeId]
 """The nodes of a cluster with their roles. Names alone are taken for nodes of any role."""
 
 HIGHEST: Final = 2**63 - 1
-"""The highest counter or number of an ordered value that can always be sent (wire/numbers.py)."""
+"""The highest counter or number of an ordered value that can always be sent (number_limits.py)."""
 
 BOUNDED: Final[Any] = Annotated[int, msgspec.Meta(ge=0, le=HIGHEST)]
 UNBOUNDED: Final[Any] = Annotated[int, msgspec.Meta(ge=0)]

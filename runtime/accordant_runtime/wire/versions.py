@@ -17,11 +17,11 @@ import msgspec
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Link, Message, Module, NodeId, links, sends
 from accordant_runtime.conversion import Conversion
-from accordant_runtime.large import fingerprint
+from accordant_runtime.large_values import fingerprint
 from accordant_runtime.versions import other_versions
+from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError, FrameReader, frame, head
 from accordant_runtime.wire.messages import Body, MessageCodec
-from accordant_runtime.wire.pieces import Large
 
 VERSION: Final = 1 << 16
 """What a kind is shifted by, times the position of its version in the module's table, from 1."""
@@ -114,7 +114,8 @@ class VersionedCodec(MessageCodec):
         converted, module = self._conversion(source, target)(message), self._modules[target]
         ways = None if target == self._order[0] else sends(module, self._roles[self._own])
         if converted is not None and ways is not None:
-            # An older node has no handler for it, and would close the connection (hearing.py).
+            # An older node has no handler for it, and would close the connection
+            # (sender_checks.py).
             role = self._roles[peer]
             if not any(
                 to == role and module.MESSAGES[name] is type(converted) for name, to in ways

@@ -9,7 +9,7 @@ from difflib import get_close_matches
 from typing import Any, Final
 
 from accordant_runtime.contract import Module, NodeId
-from accordant_runtime.plain import find_name, folded
+from accordant_runtime.plain_json import find_name, folded
 from accordant_runtime.types import Shape, Types
 
 from accordant.conformance.actions import flat_shape

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Module, NodeId
-from accordant_runtime.plain import PlainCodec
+from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.types import ClassShape, IntShape, NodeShape, Shape
 
 from accordant.conformance.logs.events import MISSING, Event, Line, Vocabulary, ambiguous

@@ -15,7 +15,7 @@ from typing import Any, Final, TypeAlias, assert_never
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.membership import by_role, nodes, parameters
-from accordant_runtime.plain import PlainCodec, find_name
+from accordant_runtime.plain_json import PlainCodec, find_name
 from accordant_runtime.shared import shared_constants
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout
 from accordant_runtime.types import freeze, spec_name

@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Final
 
 from accordant_runtime.contract import NodeId
-from accordant_runtime.storage.acquaintances import Acquaintances, unrelated
 from accordant_runtime.storage.directory import StorageError
+from accordant_runtime.storage.disk_ids import Acquaintances, unrelated
 from accordant_runtime.wire.hello import DISK, KNOWN
 
 _WAY_ON: Final = (

@@ -1,10 +1,10 @@
 """The process that a cluster's nodes are forked from.
 
 It has imported what a node needs, which takes a new Python half a second; a fork of it takes a few
-milliseconds. For each birth the cluster (`births.py`) sends a byte and four descriptors: a file
+milliseconds. For each birth the cluster (`forking.py`) sends a byte and four descriptors: a file
 with a `Birth`, the node's line and log, and a socket, which is told the node's process and in the
 end its exit code. This process ends when that of the cluster does, and its nodes with it; and when
-it has had no nodes for a while (`nurseries.py`).
+it has had no nodes for a while (`fork_server_pool.py`).
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from typing import Final
 
 import msgspec
 
-from accordant_runtime.cluster import child
+from accordant_runtime.cluster import node_main
 from accordant_runtime.cluster.launch import BIRTH_DESCRIPTORS, Birth, Launch
 
 _IDLE_SECONDS: Final = 60.0
@@ -33,7 +33,7 @@ def main() -> int:
 
     This returns in each node as well, with its exit code.
     """
-    child.die_with_parent()
+    node_main.die_with_parent()
     control = socket.socket(fileno=int(sys.argv[1]))
     for module in sys.argv[2:]:
         with suppress(ImportError):  # who needs it says so better
@@ -41,7 +41,7 @@ def main() -> int:
     gc.collect()
     gc.freeze()
     launch = _Nursery(control).serve()
-    return 0 if launch is None else child.main(launch)
+    return 0 if launch is None else node_main.main(launch)
 
 
 class _Nursery:

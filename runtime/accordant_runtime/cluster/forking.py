@@ -1,4 +1,4 @@
-"""How a cluster gets the processes of its nodes: they are forked from one (`nursery.py`)."""
+"""How a cluster gets the processes of its nodes: they are forked from one (`fork_server.py`)."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
+from accordant_runtime.cluster.fork_server_pool import Nursery, leave, take
 from accordant_runtime.cluster.launch import Birth, Launch, encode
-from accordant_runtime.cluster.nurseries import Nursery, leave, take
 
 _LONGEST_WORD: Final = 1000
 

@@ -17,7 +17,7 @@ from typing import Final, Generic
 
 from accordant_runtime.host.application import HostError, Node, RequestError
 from accordant_runtime.replicated.machine import Capture, M, Snapshots
-from accordant_runtime.replicated.parts import Files
+from accordant_runtime.replicated.snapshot_files import Files
 from accordant_runtime.replicated.tuning import Tuning
 
 ENTRY_BYTES: Final = 400

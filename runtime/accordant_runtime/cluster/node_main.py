@@ -18,7 +18,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, cast
 
-from accordant_runtime.boundary import boundary_of, converted
 from accordant_runtime.cluster.disk import FragileDisk, Room
 from accordant_runtime.cluster.launch import (
     LONGEST_LINE,
@@ -28,8 +27,8 @@ from accordant_runtime.cluster.launch import (
     line,
     order_decoder,
 )
+from accordant_runtime.cluster.message_faults import WeatheredHost
 from accordant_runtime.cluster.variables import brief, variables
-from accordant_runtime.cluster.weather import WeatheredHost
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.admission import Preparing
@@ -54,6 +53,7 @@ from accordant_runtime.host.process import (
     run_as_processes_do,
 )
 from accordant_runtime.load import LoadError, load
+from accordant_runtime.payload_boundary import boundary_of, converted
 from accordant_runtime.payloads import unpack
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import SqliteStore

@@ -1,4 +1,4 @@
-"""The processes that nodes are forked from (`nursery.py`), kept from one cluster to the next.
+"""The processes that nodes are forked from (`fork_server.py`), kept from one cluster to the next.
 
 One takes half a second to start, most of what a small cluster costs a test. So the last ones wait
 for a while for another cluster of this process. A node inherits from its nursery what can't be
@@ -42,7 +42,7 @@ class Nursery:
         self.control, other = socket.socketpair()
         with other:
             self._process = subprocess.Popen(
-                python("accordant_runtime.cluster.nursery", str(other.fileno()), *ready),
+                python("accordant_runtime.cluster.fork_server", str(other.fileno()), *ready),
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -95,7 +95,7 @@ def _inherited(ready: Sequence[str]) -> Inherited:
     os.umask(mask := os.umask(0o077))
     return (
         os.getpid(),
-        python("accordant_runtime.cluster.nursery", *ready),
+        python("accordant_runtime.cluster.fork_server", *ready),
         {name: value for name, value in os.environ.items() if name.startswith(_READ_AT_START)},
         mask,
         [resource.getrlimit(limit) for limit in _LIMITS],

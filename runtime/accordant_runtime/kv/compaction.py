@@ -1,4 +1,4 @@
-"""`replicated.keeper` with the store's snapshot format."""
+"""`replicated.compaction` with the store's snapshot format."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from typing import Any
 
 from accordant_runtime.kv import snapshots
 from accordant_runtime.kv.machine import Machine
-from accordant_runtime.replicated import keeper
-from accordant_runtime.replicated.keeper import ENTRY_BYTES as ENTRY_BYTES
+from accordant_runtime.replicated import compaction
+from accordant_runtime.replicated.compaction import ENTRY_BYTES as ENTRY_BYTES
 
 
-class Keeper(keeper.Keeper[Machine]):
+class Keeper(compaction.Keeper[Machine]):
     """Takes the arguments of its base class, except `snapshots`."""
 
     def __init__(self, *arguments: Any, **named: Any) -> None:
