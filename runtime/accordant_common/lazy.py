@@ -15,7 +15,7 @@ def import_for(name: str, module: str) -> ModuleType:
             raise
         raise ModuleNotFoundError(
             f"{name} needs Accordant's compiler, but only the runtime is installed; "
-            "install the package `accordant` instead of `accordant-runtime`",
+            "install the complete package, `accordant`",
             name=error.name,
         ) from None
 

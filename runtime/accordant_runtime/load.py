@@ -32,6 +32,8 @@ _HERE: Final = Path(__file__).parent
 _BUNDLED: Final = (
     _HERE.parents[1] / "generated"  # in a checkout
     if _HERE.parent.name == "runtime"
+    else _HERE / "generated"  # in the wheel of the runtime alone
+    if _HERE.parent.name == "accordant_runtime_only"
     else _HERE.parent / "accordant" / "library" / "generated"
 )
 

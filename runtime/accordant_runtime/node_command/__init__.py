@@ -1,0 +1,1 @@
+"""The command that runs one node: `accordant node`, and `accordant-node` without the compiler."""

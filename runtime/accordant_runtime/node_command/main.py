@@ -1,0 +1,49 @@
+"""`accordant-node`: the entry point that the wheel of the runtime alone installs."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+from collections.abc import Sequence
+
+from accordant_runtime.node_command.options import DESCRIPTION, add_options
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Run the command; return its exit code, which is that of `accordant node`."""
+    # Python has no stream where the caller has closed one; these stay open to the end.
+    sys.stdout = sys.stdout or open(os.devnull, "w")  # noqa: SIM115
+    sys.stderr = sys.stderr or open(os.devnull, "w")  # noqa: SIM115
+    parser = argparse.ArgumentParser("accordant-node", description=DESCRIPTION, allow_abbrev=False)
+    add_options(parser)
+    parser.add_argument("--unproved-upgrade", action="store_true", help=argparse.SUPPRESS)
+    options = parser.parse_args(arguments)
+    if options.unproved_upgrade:
+        parser.error(
+            "--unproved-upgrade needs the compiler, which checks the stored state; install the "
+            "complete package, `accordant`, and use `accordant node`"
+        )
+    try:
+        return _run(options)
+    except KeyboardInterrupt:
+        sys.stderr.write("interrupted\n")
+        return 130
+
+
+def _run(options: argparse.Namespace) -> int:
+    from accordant_runtime.node_command.run import INPUT_ERRORS, run  # slow, so not for `--help`
+
+    try:
+        return run(options)
+    except (*INPUT_ERRORS, OSError) as error:
+        sys.stderr.write(f"accordant-node: {error}\n")
+        return 2
+    except Exception as error:
+        if os.environ.get("ACCORDANT_DEBUG"):
+            raise
+        sys.stderr.write(
+            f"accordant-node: internal error: {type(error).__name__}: {error}\n"
+            "This is a bug in Accordant. Please report it; set ACCORDANT_DEBUG=1 for a traceback.\n"
+        )
+        return 70
