@@ -18,12 +18,10 @@ from accordant_runtime.types import (
     ListShape,
     MapShape,
     NodeShape,
-    OptionShape,
-    SetShape,
     Shape,
     TupleShape,
     Types,
-    UnionShape,
+    components,
 )
 
 SHARED: Final = ""
@@ -161,25 +159,8 @@ def check_shared(module: Module, cluster: Any) -> None:
 
 def _nodes_in(shape: Shape, value: Any) -> Iterator[tuple[NodeId, tuple[str, ...]]]:
     """Yield the nodes in a value, each with the roles that it may have."""
-    parts: list[tuple[Shape, Any]] = []
-    match shape:
-        case NodeShape(roles=roles):
-            yield value, roles
-        case ClassShape(ordered=True) if not value.number:
-            pass  # zero has no owner
-        case ClassShape():
-            parts = [(s, getattr(value, n)) for n, s in zip(shape.names, shape.parts, strict=True)]
-        case TupleShape():
-            parts = list(zip(shape.parts, value, strict=True))
-        case UnionShape():
-            parts = [(shape.cases[shape.index(value)], value)]
-        case OptionShape() if value is not None:
-            parts = [(shape.content, value)]
-        case SetShape() | ListShape():
-            parts = [(shape.element, element) for element in value]
-        case MapShape():
-            parts = [(TupleShape((shape.key, shape.value)), entry) for entry in value.items()]
-        case _:
-            pass
-    for part in parts:
-        yield from _nodes_in(*part)
+    if isinstance(shape, NodeShape):
+        yield value, shape.roles
+    elif not (isinstance(shape, ClassShape) and shape.ordered) or value.number:  # zero has no owner
+        for part in components(shape, value):
+            yield from _nodes_in(*part)

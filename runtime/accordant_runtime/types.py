@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeAlias, TypeVar, Union, assert_never
+from typing import Any, Final, TypeAlias, TypeVar, Union, assert_never
 
 from accordant_common.errors import AccordantError
 
@@ -135,6 +135,8 @@ Shape: TypeAlias = Union[
     UnionShape,
 ]
 
+_SCALARS: Final = (OpaqueShape, NodeShape, IntShape, IntegerShape, BoolShape, EnumShape)
+
 ConstantShape: TypeAlias = Shape
 """The shape of a constant or a variable; only these hold maps that are not frozen."""
 
@@ -173,6 +175,49 @@ def inside(shape: Shape) -> Iterator[Shape]:
             assert_never(shape)
     for part in parts:
         yield from inside(part)
+
+
+def components(shape: Shape, value: Any) -> Sequence[tuple[Shape, Any]]:
+    """Return the values directly inside a value, with their shapes: the step of every walk.
+
+    A map has its keys and values in turn. A union has itself, with the shape of its case.
+    """
+    if isinstance(shape, _SCALARS):  # most calls; faster than as many patterns
+        return ()
+    match shape:
+        case ClassShape():
+            return [(shape.parts[i], getattr(value, name)) for i, name in enumerate(shape.names)]
+        case TupleShape():
+            return list(zip(shape.parts, value, strict=True))
+        case OptionShape():
+            return () if value is None else ((shape.content, value),)
+        case SetShape() | ListShape():
+            return [(shape.element, element) for element in value]
+        case MapShape():
+            return [part for k, v in value.items() for part in ((shape.key, k), (shape.value, v))]
+        case UnionShape():
+            return ((shape.cases[shape.index(value)], value),)
+        case _:
+            assert_never(shape)
+
+
+def assembled(shape: Shape, parts: Sequence[Any]) -> Any:
+    """Return the immutable value that has these `components`, of which there is at least one."""
+    match shape:
+        case ClassShape():
+            return shape.make(*parts)
+        case TupleShape() | ListShape():
+            return tuple(parts)
+        case SetShape():
+            return frozenset(parts)
+        case MapShape():
+            return frozen_map(shape, zip(parts[::2], parts[1::2], strict=True))
+        case OptionShape() | UnionShape():
+            return parts[0]
+        case BoolShape() | IntShape() | IntegerShape() | NodeShape() | OpaqueShape() | EnumShape():
+            raise ValueError(f"{shape} has no components")
+        case _:
+            assert_never(shape)
 
 
 def default(shape: Shape) -> Any:

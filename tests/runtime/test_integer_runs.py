@@ -12,7 +12,7 @@ from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import schedule_for
 from accordant_runtime.simulation.shrink import shrink
-from accordant_runtime.simulation.shrink_integers import shrink_integers
+from accordant_runtime.simulation.shrink_values import shrink_integers
 from accordant_runtime.simulation.simulator import simulate
 from accordant_runtime.step import Deliver, Request
 from accordant_runtime.types import Types

@@ -33,8 +33,7 @@ from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.rollout import with_first_versions
 from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink, shrink_clocks
-from accordant_runtime.simulation.shrink_collections import shrink_collections
-from accordant_runtime.simulation.shrink_integers import shrink_integers
+from accordant_runtime.simulation.shrink_values import shrink_collections, shrink_integers
 from accordant_runtime.simulation.simulator import Run, simulate
 from accordant_runtime.simulation.transcript import lines
 from accordant_runtime.step import Entry, FailedAssertion

@@ -18,14 +18,12 @@ from accordant_runtime.membership import by_role, nodes, parameters
 from accordant_runtime.random_values import Draw, Pool, drawer
 from accordant_runtime.step import Forge
 from accordant_runtime.types import (
-    ClassShape,
     IntegerShape,
-    ListShape,
-    OptionShape,
+    MapShape,
+    SetShape,
     Shape,
-    TupleShape,
     Types,
-    UnionShape,
+    components,
 )
 
 _AROUND = 0.9
@@ -129,19 +127,6 @@ class Adversary:
 def _collect(shape: Shape, value: Any, known: dict[Shape, list[object]]) -> None:
     """Add a value and those in it to what is known of their types."""
     known[shape].append(value)
-    match shape:
-        case ClassShape(names=names, parts=parts):
-            for name, part in zip(names, parts, strict=True):
-                _collect(part, getattr(value, name), known)
-        case TupleShape(parts=parts):
-            for part, inner in zip(parts, value, strict=True):
-                _collect(part, inner, known)
-        case OptionShape(content=content) if value is not None:
-            _collect(content, value, known)
-        case ListShape(element=element):
-            for one in value:
-                _collect(element, one, known)
-        case UnionShape(cases=cases):
-            _collect(cases[shape.index(value)], value, known)
-        case _:
-            pass
+    if not isinstance(shape, (SetShape, MapShape)):  # their order must not decide a run
+        for part, inner in components(shape, value):
+            _collect(part, inner, known)

@@ -17,6 +17,7 @@ from random import Random
 from typing import Any, Final, TypeAlias
 
 from accordant_runtime.contract import Effects, Message, Module, NodeId, Role, links
+from accordant_runtime.integers import show
 from accordant_runtime.simulation.workload import Application, RandomApplication
 from accordant_runtime.step import (
     Crash,
@@ -31,7 +32,7 @@ from accordant_runtime.step import (
     Timeout,
     answered,
 )
-from accordant_runtime.types import Types
+from accordant_runtime.types import ClassShape, IntShape, Shape, Types, components
 
 from accordant.conformance.abstraction import Foreign, Move
 from accordant.conformance.actions import event_shapes, picked
@@ -48,10 +49,12 @@ from accordant.testing.model_based.comparison import Behaviour, Rules, armed_aft
 from accordant.testing.model_based.connection import PlayError
 from accordant.testing.model_based.node import Observation, PrivateTimer
 from accordant.testing.model_based.timers import TimerCheck, Timers, effects_of, fired_by
-from accordant.testing.model_based.values import check_value
 
 SEARCH: Final = 20_000
 """How many steps one search for an explanation may take."""
+
+_LEAP: Final = 1000
+"""How many values a counter may skip: the model's state has a row for each."""
 
 _TRIES: Final = 100
 """How often an answer is drawn, until it satisfies the spec's assumptions."""
@@ -279,7 +282,7 @@ class PlayedMonitor(Monitor):
         named = [module.Arm(t, 0, 0) for t in seen.timers if not isinstance(t, PrivateTimer)]
         counted = max((len(self._now.carriers[sort]) for sort in self.model.counters), default=0)
         for content in (*(getattr(e, "message", None) or e.output for e in shown), *seen.timers):
-            check_value(self._types.of_class(type(content)), content, counted)
+            _check_value(self._types.of_class(type(content)), content, counted)
         named.sort(key=repr)  # values enter their carriers in a repeatable order
         fired, deadlines = None, {}
         if isinstance(step, Timeout) and not _is_private(step):
@@ -634,3 +637,17 @@ def _leaves(value: Any) -> Iterator[Hashable]:
 def _listed(occurrences: Sequence[Occurrence]) -> str:
     more = f"; and {len(occurrences) - 12} more" if len(occurrences) > 12 else ""
     return "; ".join(map(str, occurrences[:12])) + more or "nothing visible"
+
+
+def _check_value(shape: Shape, value: Any, counted: int) -> None:
+    """Raise `Foreign` if a value has the right JSON type but cannot enter the model.
+
+    The run's counters have gone up to `counted`.
+    """
+    if isinstance(shape, IntShape) and value > counted + _LEAP:
+        raise Foreign(f"the counter {show(value):.40} skips more than {_LEAP:,} values")
+    if not isinstance(shape, ClassShape) or not shape.ordered:
+        for part, inner in components(shape, value):
+            _check_value(part, inner, counted)
+    elif len(shape.parts) > 1 and (value.number == 0) != (value.owner == ""):
+        raise Foreign(f"{value!r}: zero has no owner, and every other value has one")

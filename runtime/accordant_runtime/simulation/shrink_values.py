@@ -1,30 +1,29 @@
-"""Shrinking the integers of a failing schedule: `Deposit(1)` in place of `Deposit(2**64 + 1)`.
+"""Shrinks the values in a failing schedule: its integers, and its requests' lists and maps.
 
-An input is replaced wherever it occurs, so values that must be equal stay equal. Messages that
-carry values computed from it are left to the attempt, which delivers the latest message of the same
-kind in place of one that was never sent.
+`Deposit(2**64 + 1)` becomes `Deposit(1)`. An integer is replaced wherever it occurs, so values that
+must be equal stay equal. Messages that carry values computed from it are left to the attempt, which
+delivers the latest message of the same kind in place of one that was never sent.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
+from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink
 from accordant_runtime.step import Deliver, Entry, Forge, Request, Timeout
 from accordant_runtime.types import (
-    ClassShape,
     IntegerShape,
     ListShape,
     MapShape,
-    OptionShape,
     SetShape,
     Shape,
-    TupleShape,
     Types,
-    UnionShape,
+    assembled,
+    components,
     frozen_map,
 )
 
@@ -122,24 +121,51 @@ def _rank(number: int) -> tuple[int, bool]:
 
 
 def _mapped(shape: Shape, value: Any, rule: Callable[[int], int]) -> Any:
-    match shape:
-        case IntegerShape():
-            return rule(value)
-        case TupleShape(parts=parts):
-            return tuple(_mapped(p, v, rule) for p, v in zip(parts, value, strict=True))
-        case ClassShape(make=make, ordered=False, names=names, parts=parts):
-            fields = zip(names, parts, strict=True)
-            return make(*(_mapped(part, getattr(value, name), rule) for name, part in fields))
-        case OptionShape(content=content) if value is not None:
-            return _mapped(content, value, rule)
-        case SetShape(element=element):
-            return frozenset(_mapped(element, one, rule) for one in value)
-        case ListShape(element=element):
-            return tuple(_mapped(element, one, rule) for one in value)
-        case MapShape(key=key, value=entry):
-            pair = TupleShape((key, entry))
-            return frozen_map(shape, (_mapped(pair, one, rule) for one in value.items()))
-        case UnionShape(cases=cases):
-            return _mapped(cases[shape.index(value)], value, rule)
-        case _:
-            return value
+    if isinstance(shape, IntegerShape):
+        return rule(value)
+    parts = [_mapped(part, inner, rule) for part, inner in components(shape, value)]
+    return assembled(shape, parts) if parts else value
+
+
+def shrink_collections(types: Types, shrunk: Shrunk, attempt: Attempt, max_replays: int) -> Shrunk:
+    """Return `shrunk` with shorter lists and smaller maps, within `max_replays` in total."""
+    schedule, replays = shrunk.schedule, shrunk.replays
+    candidates = _candidates(types, schedule)
+    while replays < max_replays and (steps := next(candidates, None)) is not None:
+        replays += 1
+        failed = attempt(schedule.with_steps(steps))
+        if failed is not None:
+            schedule = schedule.with_steps(failed)
+            candidates = _candidates(types, schedule)
+    if schedule is shrunk.schedule or replays == max_replays:
+        return Shrunk(schedule, replays, shrunk.minimal and schedule is shrunk.schedule)
+    again = shrink(schedule, attempt, max_replays=max_replays - replays)
+    return replace(again, replays=replays + again.replays)
+
+
+def _candidates(types: Types, schedule: Schedule) -> Iterator[tuple[Entry, ...]]:
+    steps = schedule.steps
+    for index, step in enumerate(steps):
+        if isinstance(step, Request):
+            for request in _smaller(types.of_class(type(step.request)), step.request):
+                yield _with(steps, index, replace(step, request=request))
+
+
+def _smaller(shape: Shape, value: Any) -> Iterator[Any]:
+    """Yield the value without one element of a list or one entry of a map, at any depth."""
+    if isinstance(shape, ListShape):
+        yield from (value[:index] + value[index + 1 :] for index in range(len(value)))
+    if isinstance(shape, MapShape):
+        for key in value:
+            yield FrozenMap({at: part for at, part in value.items() if at != key})
+            for part in _smaller(shape.value, value[key]):
+                yield frozen_map(shape, (*value.items(), (key, part)))
+    elif not isinstance(shape, SetShape):
+        parts = components(shape, value)
+        for index, part in enumerate(parts):
+            for one in _smaller(*part):
+                yield assembled(shape, _with(tuple(inner for _, inner in parts), index, one))
+
+
+def _with(parts: tuple[Any, ...], index: int, part: object) -> tuple[Any, ...]:
+    return (*parts[:index], part, *parts[index + 1 :])
