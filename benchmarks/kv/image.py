@@ -21,7 +21,7 @@ from typing import Any, cast
 
 from accordant_runtime.host.application import Node
 from accordant_runtime.host.process import run_as_processes_do
-from accordant_runtime.kv.compaction import Keeper
+from accordant_runtime.kv.keeper import Keeper
 from accordant_runtime.kv.loading import Loading
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.options import Options

@@ -95,7 +95,7 @@ _MOVES = {
     ("accordant_runtime", "accordant_common"): "texts=text_files processes old_names=aliases",
     ("accordant_runtime.host", "accordant_runtime.raft"): "administration",
     ("accordant_runtime.kv", "accordant_runtime.replicated"): (
-        "batch clock disk expirations pace parts slices submissions waiting"
+        "batch clock disk expirations pace parts=snapshot_files slices submissions waiting"
     ),
     ("accordant_runtime.crew", "accordant_common.workers"): (
         "share=pool bench=processes guest=dask_worker machines=dask_cluster local identity worker"
