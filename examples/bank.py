@@ -314,7 +314,7 @@ async def run(
             {"Participant": options.banks},
             data=directory / "cluster",
             app=application,
-            tell=True,
+            collect_outputs=True,
             trace=options.data is not None,
             environment={DIRECTORY: str(directory)},
         )

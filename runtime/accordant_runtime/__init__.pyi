@@ -4,7 +4,7 @@ from accordant.testing.state_machine import protocol_machine
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.cluster.cluster import Cluster
-from accordant_runtime.cluster.driver import Driver, NodeDown, Told
+from accordant_runtime.cluster.driver import Driver, NodeDown, NodeOutput, Told
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.simulated import SimulatedCluster
 from accordant_runtime.contract import Module
@@ -74,6 +74,7 @@ __all__ = [
     "Monitor",
     "Node",
     "NodeDown",
+    "NodeOutput",
     "Observer",
     "OutputsMissed",
     "PayloadError",

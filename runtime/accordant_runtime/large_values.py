@@ -1,8 +1,7 @@
-"""What is large: bytes that a node must not handle as it does all else, or it stands still.
+"""The size from which a value is large, and the fingerprints of large values.
 
-To encode, to checksum and to sync 100 MB takes a node seconds in which it sends no heartbeat. So
-such values lie in files of their own (`storage/files.py`), and a trace has their
-fingerprints.
+Encoding, checksumming and syncing 100 MB would stall a node for seconds, without heartbeats. So
+such values are stored in separate files (`storage/files.py`), and traces have their fingerprints.
 """
 
 from __future__ import annotations

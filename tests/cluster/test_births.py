@@ -40,6 +40,7 @@ def test_what_nodes_are_forked_from_is_kept_for_the_next_cluster(
     first = parent_of_a_cluster()
     assert parent_of_a_cluster() == first
     assert parent_of_a_cluster(apart=True) != first
+    assert parent_of_a_cluster(separate_hash_seeds=True) != first
     monkeypatch.syspath_prepend("elsewhere")
     assert parent_of_a_cluster() != first, "nodes would not find modules there"
     monkeypatch.undo()

@@ -73,7 +73,7 @@ def test_faults_and_what_is_left(tmp_path: Path) -> None:
     pids = asyncio.run(run())
     assert not any(map(alive, pids))
     recording = read_recording(load(SHARDS), trace_files(tmp_path))
-    assert [len(trace.lives) for trace in recording.traces.values()] == [2, 1]
+    assert [len(trace.incarnations) for trace in recording.traces.values()] == [2, 1]
 
 
 def test_a_directory_can_be_used_again_and_not_for_another_cluster(tmp_path: Path) -> None:
@@ -227,11 +227,11 @@ def test_a_node_that_fails_while_it_stops_has_died_by_itself() -> None:
         asyncio.run(run())
 
 
-@pytest.mark.parametrize("tell", [False, True])
-def test_an_application_may_be_false(tmp_path: Path, tell: bool) -> None:
+@pytest.mark.parametrize("options", [{"tell": False}, {"tell": True}, {"collect_outputs": True}])
+def test_an_application_may_be_false(tmp_path: Path, options: dict[str, Any]) -> None:
     async def run() -> None:
         app = "tests.cluster.applications:Empty"
-        async with Cluster(SHARDS, 1, data=tmp_path, app=app, tell=tell) as cluster:
+        async with Cluster(SHARDS, 1, data=tmp_path, app=app, **options) as cluster:
             await put(cluster, "n1", 1)
 
     asyncio.run(run())

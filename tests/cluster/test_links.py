@@ -101,7 +101,7 @@ def test_a_fifo_protocol_conforms_under_torture(tmp_path: Path) -> None:
 @pytest.mark.parametrize("fifo", [True, False])
 def test_torture_tells_fifo_links_from_default_ones(tmp_path: Path, fifo: bool) -> None:
     path = module_path(TICKETS, () if fifo else [('("fifo", False)', '("any", False)')])
-    faults = TortureOptions().faults if fifo else ("weather",)
+    faults = TortureOptions().faults if fifo else ("messages",)
     options = TortureOptions(
         seconds=12, interval=0.3, length=0.3, faults=faults, load=LoadOptions(rate=50)
     )

@@ -7,7 +7,7 @@ import tracemalloc
 from itertools import count
 
 import pytest
-from accordant_runtime.storage.lazy_deletion import Voids
+from accordant_runtime.storage.lazy_deletion import PendingDeletions
 
 from benchmarks.growth import node, send
 from tests.emit.building import loaded
@@ -46,7 +46,7 @@ def test_work_at_ten_times_the_size(tmp_path, name):
 
 
 def test_steady_deletions_do_not_rewrite_a_growing_backlog():
-    voids, deleted = Voids(), []
+    voids, deleted = PendingDeletions(), []
     for start in range(0, 30_000, 50):
         deleted += voids.delete(list(range(start, start + 50)), 0)
         assert len(voids.note) < 2000

@@ -11,7 +11,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from accordant_runtime.cluster.message_faults import WeatheredHost
+from accordant_runtime.cluster.message_faults import MessageFaultHost
 from accordant_runtime.host import incoming, links
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.links import OVERDRAFT
@@ -434,9 +434,9 @@ async def test_a_peer_with_a_new_disk_gets_nothing(nodes: Nodes) -> None:
 
 @on_nodes()
 async def test_injected_faults_respect_the_declarations(nodes: Nodes) -> None:
-    await nodes.start("n1", "n2", kind=WeatheredHost)
+    await nodes.start("n1", "n2", kind=MessageFaultHost)
     await eventually(lambda: nodes["n1"].statistics.connected["n2"])
-    nodes["n2"].weather(0.6, 0.01)
+    nodes["n2"].set_message_faults(0.6, 0.01)
     for number in range(100):
         nodes["n1"].request(M.Hint("n2", number))
         await put(nodes["n1"], "n2", [number])

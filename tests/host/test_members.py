@@ -18,7 +18,7 @@ from accordant_runtime.host.logs import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.raft.administration import Administration, MembershipError
 from accordant_runtime.storage.directory import StorageError
-from accordant_runtime.storage.disk_ids import Acquaintances, successor, write_notes
+from accordant_runtime.storage.disk_ids import DiskIds, successor, write_notes
 from accordant_runtime.wire.calls import AccessDenied
 
 from tests.runtime.building import module_of
@@ -221,13 +221,13 @@ def test_two_disks_under_one_name_retire_it_unless_one_succeeds_the_other(
     async def test(site: Site) -> None:
         await site.found("s1 s2 w1")
         await site.stop("s1", "s2")
-        known = Acquaintances(tmp_path / "s1")
+        known = DiskIds(tmp_path / "s1")
         other = successor([known.of("s2")]) if rebuilt else "another"
         write_notes(tmp_path / "s1", known.own, {"s2": other, "w1": known.of("w1")})
         await site.start("s1", "s1 s2 w1")
         await site.meshed("s1 w1")
         assert ("s2" in site.hosts["w1"].peers) == rebuilt
-        assert (Acquaintances(tmp_path / "w1").of("s2") == other) == rebuilt
+        assert (DiskIds(tmp_path / "w1").of("s2") == other) == rebuilt
 
     run(tmp_path, shops, test)
 

@@ -40,11 +40,14 @@ def test_numbers_have_their_labels() -> None:
     statistics.steps["Prepare"] = 3
     statistics.refuse("frame")
     statistics.refuse("frame")
+    statistics.refuse("strangers")
     statistics.connected["a1"] = 1
     statistics.batches.add(7)
     found = lines(registry)
     assert found['accordant_steps_total{event="Prepare"}'] == 3
     assert found['accordant_refused_total{reason="frame"}'] == 2
+    assert found['accordant_refused_total{reason="strangers"}'] == 1
+    assert found["accordant_evicted_handshakes_total"] == 1
     assert found['accordant_connected{peer="a1"}'] == 1
     assert found['accordant_batch_steps_bucket{le="5.0"}'] == 0
     assert found['accordant_batch_steps_bucket{le="10.0"}'] == 1

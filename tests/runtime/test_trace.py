@@ -289,7 +289,7 @@ def test_steps_that_were_not_committed_have_not_happened(tmp_path: Path) -> None
         rewrite(path, data[:last])
     # Some of what was sent at the end was received; the rest of the run is one all the same.
     recording = read_recording(module_of(PAXOS), trace_files(tmp_path))
-    undone = [life.undone for trace in recording.traces.values() for life in trace.lives]
+    undone = [life.undone for trace in recording.traces.values() for life in trace.incarnations]
     assert sum(map(len, undone)) >= len(paths)
 
 
@@ -341,7 +341,7 @@ def test_a_commit_of_a_life_that_was_not_recorded_is_not_that_of_the_one_before(
     commits = data[last]["done"]
     begin = {**data[0]["begin"], "incarnation": 9, "commits": commits}
     rewrite(paths["a1"], [*data[:last], {"begin": begin}])
-    lives = read_recording(module_of(PAXOS), trace_files(tmp_path)).traces["a1"].lives
+    lives = read_recording(module_of(PAXOS), trace_files(tmp_path)).traces["a1"].incarnations
     assert lives[-1].gap
     assert len(lives[-2].undone) == 1
 

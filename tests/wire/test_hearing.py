@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError
 from accordant_runtime.wire.messages import MessageCodec
-from accordant_runtime.wire.sender_checks import Hearing, RoleError
+from accordant_runtime.wire.sender_checks import RoleError, SenderCheck
 
 from tests.host.modules import generated
 from tests.runtime.building import module_of
@@ -23,7 +23,7 @@ KINDS = dict(zip(PAXOS.MESSAGES, range(FIRST_MESSAGE, 100), strict=False))
 
 def heard(module: Any, roles: dict[str, str], own: str) -> dict[str, set[str]]:
     names = list(module.MESSAGES)
-    kinds = Hearing(module, roles, own).kinds
+    kinds = SenderCheck(module, roles, own).kinds
     return {peer: {names[kind - FIRST_MESSAGE] for kind in of} for peer, of in kinds.items()}
 
 
@@ -56,7 +56,7 @@ def test_of_modules_that_say_less_less_is_refused() -> None:
 
 
 def test_a_refusal_says_who_does_not_send_it() -> None:
-    hearing = Hearing(PAXOS, ROLES, "a1")
+    hearing = SenderCheck(PAXOS, ROLES, "a1")
     error = hearing.refusal("l1", KINDS["Prepare"])
     assert isinstance(error, RoleError)
     assert str(error) == "the message Prepare: no Learner sends it to any Acceptor"

@@ -1,13 +1,13 @@
 """The code's values and variables in the terms of the model.
 
-The abstraction keeps the model's state for a run, in carriers that hold the values which the
-run has spoken of so far. A value that comes up for the first time is put into its carrier,
+The abstraction keeps the model's state for a run, in carriers that hold the values which have
+occurred in the run so far. A value that comes up for the first time is put into its carrier,
 and then every symbol has its initial meaning there: the state is the one that there would be
 if the value had been in the carrier all along. Where a step may have given a ghost a meaning at
-values that nobody had spoken of (see `sweeps`), all steps are taken again for that. The carrier
-of a counter has no gaps, and goes on above the highest value for as many steps as a handler can
-count in one step. That of a sort of sets has those that were in messages, requests and outputs, as
-sets of rows. Integers, lists and maps are computed and need no carrier. A node's variables are
+values that had not occurred yet (`finite/sweeps.py`), all steps are taken again for that. The
+carrier of a counter has no gaps, and extends above the highest value for as many steps as a handler
+can count in one step. That of a sort of sets has those that were in messages, requests and outputs,
+as sets of rows. Integers, lists and maps are computed and need no carrier. A node's variables are
 mapped by the layouts, which say where a variable lies in the model's symbols.
 """
 
@@ -85,7 +85,7 @@ _LISTED = 5_000
 
 
 class CheckingError(AccordantError):
-    """A run can't be held to a model: it is another protocol's, or there are too many nodes."""
+    """A run cannot be checked: the model is another protocol's, or there are too many nodes."""
 
 
 class Foreign(Exception):
@@ -150,7 +150,7 @@ class Abstraction:
         self._initial = machine.initial
         self._kinds = {declaration.sort: declaration for declaration in model.sorts}
         self._layouts = {role.name: role for role in model.roles}
-        # How far the carrier of a counter goes on above what the run has spoken of.
+        # How far the carrier of a counter extends above the values in the run.
         self._spare = spare_values(machine)
         self._listed = listed_quorums(machine)
         self._size = 0  # how often a carrier has grown
@@ -456,7 +456,7 @@ class Abstraction:
         """Have every element that the code of the node may pick above one that there is.
 
         It takes the next that it can make. Which one that was decides what else it does, where the
-        handler compares it with another value and what it does tells nothing of it.
+        handler compares it with another value and what it does reveals nothing of it.
         """
         for sort in [variable.sort for variable in variables]:
             declaration = self._kinds.get(sort)

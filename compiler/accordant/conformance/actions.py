@@ -1,18 +1,19 @@
-"""What a monitor asks of the model's actions."""
+"""Queries about the model's actions: their picks, triggers, fields and assumptions."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import assert_never
 
 from accordant_runtime.contract import Module
 from accordant_runtime.types import ClassShape, OptionShape, Shape, TupleShape, Types, UnionShape
+from msgspec.structs import replace
 
 from accordant.model import system
 from accordant.model.layout import Flat, Leaf, Product, Variant
 from accordant.model.system import Action
-from accordant.model.term import Sort, Var
+from accordant.model.term import TRUE, Sort, Term, Var, conjunction, conjuncts
 
 
 def picked(action: Action) -> tuple[Var, ...]:
@@ -21,7 +22,7 @@ def picked(action: Action) -> tuple[Var, ...]:
 
 
 def trigger_name(action: Action) -> str:
-    """Return the name of what brings an action about, empty if it has none."""
+    """Return the name of an action's trigger, empty if it has none."""
     match action.trigger:
         case system.Received(message=name) | system.Forged(message=name):
             return name
@@ -100,3 +101,44 @@ def event_shapes(types: Types, module: Module, action: Action) -> EventShapes:
         if choice.kind == "ask"
     }
     return EventShapes(fields_, answers)
+
+
+@dataclass(frozen=True, slots=True)
+class Assumed:
+    """An action that assumes something.
+
+    `free` is the action without that. `parts` has for each line of the spec that assumes something
+    the action with what is assumed there, and nothing else.
+    """
+
+    free: Action
+    parts: tuple[tuple[int, Action], ...]
+
+    def broken(self, enabled: Callable[[Action], bool]) -> tuple[int, ...]:
+        """Return the lines of what does not hold where `free` is enabled and the action is not.
+
+        These are all, if none of them is false for every choice that the step has.
+        """
+        lines = tuple(line for line, _ in self.parts)
+        if len(lines) == 1:
+            return lines
+        return tuple(line for line, part in self.parts if not enabled(part)) or lines
+
+
+def assumed(action: Action) -> Assumed:
+    """Return the parts of an action that assumes something."""
+    given = frozenset(conjuncts(action.assumption))
+    needed = [part for part in conjuncts(action.guard) if part not in given]
+    by_line: dict[int, list[Term]] = {}
+    for part, span in action.conditions:
+        if part in given:
+            by_line.setdefault(span.line, []).append(part)
+
+    def having(what: str, parts: Iterable[Term]) -> Action:
+        guard = conjunction((*needed, *parts))
+        return replace(action, name=f"{action.name} {what}", guard=guard, assumption=TRUE)
+
+    return Assumed(
+        having("unassumed", ()),
+        tuple((line, having(f"assuming {line}", parts)) for line, parts in by_line.items()),
+    )

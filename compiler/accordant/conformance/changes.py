@@ -232,7 +232,7 @@ _NOTHING: frozenset[Row] = frozenset()
 
 
 def _copy(stored: Stored, value: Any) -> Any:
-    """Return a value that stays as it is when the node goes on."""
+    """Return a value that later steps of the node do not change."""
     if isinstance(stored, StoredMap):
         return {key: _copy(stored.value, entry) for key, entry in value.items()}
     return frozenset(value) if isinstance(stored, StoredSet) else value

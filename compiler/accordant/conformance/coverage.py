@@ -1,8 +1,7 @@
-"""What runs have come to: which handlers took a step, and why others never did.
+"""Coverage of runs: which handlers took a step, and why others never did.
 
-A run without a violation says something only of what has happened in it. So a monitor counts the
-steps of the model that it has seen taken, the events that no handler took, and those that the
-environment held back, since the spec assumes something that was not so.
+A run without a violation says something only about the steps in it. So a monitor counts the actions
+that were taken, the events that no handler took, and those that an assumption of the spec blocked.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ class Coverage:
     put_off: Counter[tuple[str, int]] = field(default_factory=Counter)
 
     def add(self, other: Coverage) -> None:
-        """Add what other runs have come to."""
+        """Add the coverage of other runs."""
         self.taken += other.taken
         self.ignored += other.ignored
         self.put_off += other.put_off

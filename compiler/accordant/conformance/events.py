@@ -13,7 +13,7 @@ from accordant_runtime.types import Types
 
 from accordant.conformance.abstraction import Abstraction, Foreign, field_values
 from accordant.conformance.actions import event_shapes, picked
-from accordant.conformance.differences import few
+from accordant.conformance.explain import few
 from accordant.finite.structure import Row
 from accordant.model import system
 from accordant.model.layout import Flat, SignatureLayout

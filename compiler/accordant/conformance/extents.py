@@ -1,4 +1,4 @@
-"""How far a run's carriers must reach. Finding that out walks the whole model, so it is kept."""
+"""The extent that a run's carriers need. It is cached: computing it walks the whole model."""
 
 from __future__ import annotations
 

@@ -1,10 +1,11 @@
-"""Holding a run to the model: every step of the code must be a step of what was proved.
+"""The monitor: checks that every step of the code is a step of the model that was proved.
 
 The monitor keeps the state of the model beside the run. Before the run it is the model's
 initial state; after each step it is what the model's own evaluator makes of the same action
 with the same parameters. The code's variables, mapped into the model's symbols by the layouts,
 must then be equal to it, and the step's messages, outputs and timer operations must be the action's
-(`effects.py`). Nothing here shares code with the emitter: the evaluator is the second opinion.
+(`effects.py`). Nothing here shares code with the emitter: the evaluator is an independent
+reference.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Hashable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal
 
@@ -38,17 +40,14 @@ from accordant.conformance.abstraction import (
     Rows,
     symbols_in,
 )
-from accordant.conformance.actions import picked, trigger_name
-from accordant.conformance.assumed import assumed
+from accordant.conformance.actions import assumed, picked, trigger_name
 from accordant.conformance.changes import UNCHANGED, Changes, Tracker
 from accordant.conformance.clocks import clock_values
 from accordant.conformance.coverage import Coverage, event_of
-from accordant.conformance.differences import few, node_difference
 from accordant.conformance.effects import Occurrence, StepEffects
 from accordant.conformance.events import Events, Vocabulary
-from accordant.conformance.explain import Candidate, Difference, Failure
+from accordant.conformance.explain import Candidate, Difference, Failure, few, node_difference
 from accordant.conformance.objects import Objects
-from accordant.conformance.violation import Violation as Violation
 from accordant.finite.incremental import Properties
 from accordant.finite.stepping import Change
 from accordant.finite.structure import Row, Structure
@@ -59,6 +58,26 @@ from accordant.model.system import Action, Model
 from accordant.model.term import TRUE, Sort, Symbol, Var
 
 
+@dataclass(frozen=True, slots=True)
+class Violation:
+    """A bug that a checked run has found.
+
+    `property`: the property called `name` fails in the state after the step; `assertion`: the
+    assertion called `name` fails in the step; `mismatch`: the code's step is not one of the
+    model's, `name` is the handler's or the variable's; `nondeterminism`: two runs of one seed
+    differ. `step` counts the steps of the run from 1, crashes and restarts among them; it is
+    0 for the initial state. `detail` is for a person.
+    """
+
+    kind: Literal["property", "mismatch", "assertion", "nondeterminism"]
+    name: str
+    step: int
+    detail: str
+
+    def __str__(self) -> str:
+        return f"{self.kind} `{self.name}`, step {self.step}: {self.detail}"
+
+
 class Monitor:
     """An observer that compares a run with the model and evaluates the model's properties.
 
@@ -66,7 +85,7 @@ class Monitor:
     changed), `end` only in the last state. `invariants`: whether invariants count as well as
     safety properties; in a protocol that is wrong they often fail long before safety does.
     The run is stopped at the first violation; `failure` is then what is known of a mismatch.
-    `coverage` is what the run has come to so far. `action` is what the last step was in the model;
+    `coverage` is what the run has covered so far. `action` is what the last step was in the model;
     of a mismatch, what it may have been.
     """
 
@@ -93,7 +112,7 @@ class Monitor:
         self._checked = [p.name for p in model.properties if invariants or p.kind == "safety"]
         self.properties = Properties(self._machine, self._checked)
         self._actions: dict[tuple[str, type, str], list[Action]] = defaultdict(list)
-        # All sets are there: a carrier just has those that the run has come to speak of.
+        # All sets are there: a carrier just has those that have occurred in the run.
         actions = [
             replace(action, guard=action.enabling) for action in model.actions if not action.raises
         ]
@@ -242,7 +261,7 @@ class Monitor:
         return bool(self.violations)
 
     def missed(self, node: NodeId, output: Message) -> bool:
-        """Learn that nobody will be told an output: then it has not been one.
+        """Record that an output will never be delivered, so that it does not count.
 
         The model's step has it all the same, and so a property that says so does not hold here.
         Returns True at the first violation.
@@ -532,7 +551,7 @@ class Monitor:
         emitted: Mapping[Symbol, set[Row]],
         model: Mapping[Symbol, Change],
     ) -> bool:
-        """Whether the code has changed, sent and told what the model has; False if unsure."""
+        """Whether code and model have the same updates, messages and outputs; False if unsure."""
         return self._told(emitted, model) is None and changes.agree(model, self._symbols[code.ROLE])
 
     def _told(

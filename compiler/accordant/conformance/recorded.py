@@ -1,9 +1,8 @@
-"""Reading what nodes have recorded: the traces that `host/trace.py` writes.
+"""Reads the traces that `host/trace.py` writes.
 
-A node's trace is its lives, one after the other, and a life is the steps that have happened in
-it, and those at its end that have not: they were committed together, and the commit is not
-there. What a file says is checked as far as one file can tell; whether the nodes' records
-fit together is the trace checker's to say.
+A node's trace is a sequence of incarnations. Each has the steps that took effect, and at its end
+those whose commit is missing. Each file is checked by itself here; `trace.py` checks whether the
+nodes' traces fit together.
 """
 
 from __future__ import annotations
@@ -46,7 +45,7 @@ class RecordedStep:
     """A step at a line of the file.
 
     `written` are its effects as `packed` writes them, None where the event was ignored: a text,
-    since a long run has more steps than there is room for as lists and dicts. `time` is that of
+    since a long run has more steps than fit in memory as lists and dicts. `time` is that of
     its batch, by the node's clock, in nanoseconds; 0 if that is not known. `unknown` are the nodes
     that had not joined yet, or had left, as far as this one knew. In a mixed module, `step` is in
     the composed types, and the effects are in those of the `version` at that position.
@@ -77,23 +76,23 @@ def packed(effects: list[Json]) -> bytes:
 
 
 @dataclass(slots=True)
-class Life:
+class RecordedIncarnation:
     """One incarnation of a node.
 
     `commits` are those the node found in its store when it came up. `happened` are its steps in
     order; `undone` those after them that were not durable when it died, nor known to anyone.
-    `ended`: the node stopped by itself. `goes_on`: it had only paused before. `gap`: not all that
+    `ended`: the node stopped by itself. `resumed`: it had only paused before. `gap`: not all that
     the node did before is recorded.
     """
 
     line: int
-    incarnation: int
+    number: int
     commits: int
     time: int
     happened: list[RecordedStep] = field(default_factory=list)
     undone: list[RecordedStep] = field(default_factory=list)
     ended: bool = False
-    goes_on: bool = False
+    resumed: bool = False
     gap: bool = False
     version: int = 0
 
@@ -115,13 +114,15 @@ class NodeTrace:
     node: NodeId
     role: str
     constants: Mapping[str, object]
-    lives: tuple[Life, ...]
+    incarnations: tuple[RecordedIncarnation, ...]
     lost: Lost | None
 
     @property
     def version(self) -> int:
         """The version in which the node took its first step."""
-        return next((life.version for life in self.lives if life.happened), 0)
+        return next(
+            (incarnation.version for incarnation in self.incarnations if incarnation.happened), 0
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,7 +234,7 @@ class _Reader:
         self._version = 0
         self._described: dict[int, dict[str, Json]] = {}
         self._roles: dict[NodeId, str] = {}
-        self._same: dict[Any, Any] = {}  # what occurs again and again is kept once
+        self._same: dict[Any, Any] = {}  # repeated values are kept once
         self.clusters: dict[int, Any] = {}
         self.constants: dict[NodeId, dict[int, dict[str, object]]] = {}
 
@@ -247,8 +248,8 @@ class _Reader:
                 raise TraceError(f"{path}:{number}: {error}") from None
         return file.trace()
 
-    def begin(self, data: Json) -> tuple[Life, NodeId, str, dict[str, object]]:
-        """Check the beginning of a life, and say whose it is."""
+    def begin(self, data: Json) -> tuple[RecordedIncarnation, NodeId, str, dict[str, object]]:
+        """Check the beginning of an incarnation, and say whose it is."""
         module = self._module
         if not isinstance(data, dict):
             raise TraceError("`begin` is not an object")
@@ -282,9 +283,11 @@ class _Reader:
         known = self.constants.setdefault(self._node, {}).setdefault(version, values)
         if (self._node, known) != (node, values):
             raise TraceError(f"this header does not match the earlier one of {self._node}")
-        life = Life(0, _number(data, "incarnation"), _number(data, "commits"), _time(data))
-        life.goes_on, life.version = data.get("goes_on") is True, version
-        return life, node, role, values
+        incarnation = RecordedIncarnation(
+            0, _number(data, "incarnation"), _number(data, "commits"), _time(data)
+        )
+        incarnation.resumed, incarnation.version = data.get("goes_on") is True, version
+        return incarnation, node, role, values
 
     def _check_fixed(self, module: Module, listed: Mapping[str, list[NodeId]]) -> None:
         """Refuse members that changed in a later version, although this one counts on all."""
@@ -375,7 +378,7 @@ class _File:
         self._node: NodeId = ""
         self._role = ""
         self._constants: dict[str, object] = {}
-        self._lives: list[Life] = []
+        self._incarnations: list[RecordedIncarnation] = []
         self._open: list[RecordedStep] = []  # steps of which no batch is written yet
         self._batch: tuple[int, list[RecordedStep]] | None = None  # one that is not done
         self._count = 0  # commits that are done
@@ -387,7 +390,7 @@ class _File:
         if "begin" in data:
             self._begin(number, data["begin"])
             return
-        if not self._lives:
+        if not self._incarnations:
             raise TraceError("a trace starts with `begin`")
         if "discarded" in data:
             self._open.append(self._reader.discarded(self._node, data["discarded"], number))
@@ -405,38 +408,38 @@ class _File:
             # The same number as before: all that was to be written was there already.
             if self._batch is None or commits not in (self._batch[0], self._count):
                 raise TraceError(f"batch {commits} is done, but was not in progress")
-            self._lives[-1].happened += self._batch[1]
+            self._incarnations[-1].happened += self._batch[1]
             self._count, self._batch = commits, None
         elif "members" in data:
             self._reader.members(data["members"])
         elif "end" in data:
-            self._lives[-1].ended = True
+            self._incarnations[-1].ended = True
         else:
             raise TraceError("none of `begin`, `step`, `batch`, `done`, `members` and `end`")
 
     def _begin(self, number: int, data: Json) -> None:
-        life, self._node, self._role, self._constants = self._reader.begin(data)
-        life.line = number
-        life.gap = self._is_gap(life)
-        if self._lives:
-            self._close(life)
-        self._lives.append(life)
-        self._count = life.commits
+        incarnation, self._node, self._role, self._constants = self._reader.begin(data)
+        incarnation.line = number
+        incarnation.gap = self._is_gap(incarnation)
+        if self._incarnations:
+            self._close(incarnation)
+        self._incarnations.append(incarnation)
+        self._count = incarnation.commits
 
-    def _is_gap(self, life: Life) -> bool:
-        """Whether the node has done something between what is recorded and this life.
+    def _is_gap(self, incarnation: RecordedIncarnation) -> bool:
+        """Whether the node has done something between what is recorded and this incarnation.
 
-        A life that did anything has made a commit, and its incarnation was stored with that.
+        An incarnation that took any step has made a commit, which stored its number.
         """
-        if life.commits < self._count:
+        if incarnation.commits < self._count:
             return False  # they are lost, whatever the node has done meanwhile
         commits = self._count if self._batch is None else self._batch[0]
-        incarnation = self._lives[-1].incarnation if self._lives else 0
-        return life.commits > commits or life.incarnation > incarnation + 1
+        previous = self._incarnations[-1].number if self._incarnations else 0
+        return incarnation.commits > commits or incarnation.number > previous + 1
 
-    def _close(self, following: Life | None) -> None:
-        """Decide what has happened of the end of a life: the next one tells."""
-        life, count = self._lives[-1], self._count
+    def _close(self, following: RecordedIncarnation | None) -> None:
+        """Decide from the next incarnation which of this one's last steps took effect."""
+        incarnation, count = self._incarnations[-1], self._count
         if self._batch is not None:
             commits, steps = self._batch
             durable = (
@@ -444,19 +447,24 @@ class _File:
                 and not following.gap  # or the commit may be another one
                 and following.commits >= commits > count
             )
-            (life.happened if durable else life.undone).extend(steps)
+            (incarnation.happened if durable else incarnation.undone).extend(steps)
             self._batch = None
-        life.undone += self._open
+        incarnation.undone += self._open
         self._open = []
         if following is not None and following.commits < count and self._lost is None:
             self._lost = Lost(following.line, count, following.commits)
 
     def trace(self) -> NodeTrace:
-        if not self._lives:
+        if not self._incarnations:
             raise TraceError(f"{self._path}: empty: a trace starts with `begin`")
         self._close(None)
         return NodeTrace(
-            self._path, self._node, self._role, self._constants, tuple(self._lives), self._lost
+            self._path,
+            self._node,
+            self._role,
+            self._constants,
+            tuple(self._incarnations),
+            self._lost,
         )
 
 

@@ -1,8 +1,8 @@
-"""The module's code beside the record of a node: what its variables were, step by step.
+"""Reconstructs a node's variables at each step of its trace, by running the module's code.
 
-A trace holds what a node did and not what it thought. The code, given the same events, thinks it
-again. As long as its effects are those recorded, its variables are the node's. Where they are not,
-the durable variables are those that the record tells of, and the others the code's.
+A trace has a node's events and effects, not its variables. As long as the code's effects equal the
+recorded ones, its variables are the node's. Where they differ, the durable variables are taken from
+the recorded writes, and the others from the code.
 """
 
 from __future__ import annotations
@@ -131,7 +131,7 @@ class Shadow:
         return code
 
     def _as_recorded(self, effects: Effects | None, recorded: RecordedStep) -> Effects | None:
-        """Return the recorded effects, and give the node the variables that they tell of.
+        """Return the recorded effects, and give the node the variables that they write.
 
         The durable ones are those before the step with the recorded writes; the others are the
         code's, after it has taken the step in its own way.
@@ -262,7 +262,7 @@ class MixedShadow:
         self.unsent: set[int] = set()
         self._mixture = mixture
         self._shadows: dict[int, Shadow] = {}
-        for index in {life.version for life in trace.lives}:
+        for index in {incarnation.version for incarnation in trace.incarnations}:
             version = mixture.versions[index]
             names = {other: name for name, other in version.names("variable", trace.role).items()}
             variables = tuple(

@@ -1,8 +1,7 @@
-"""A model without what only its properties speak of.
+"""A model without the state that only its properties mention.
 
-Ghost variables are there for proofs: no message, output or variable of a node depends on them. To
-know whether a step is one of the model's they are not needed, and some grow with all that ever
-happened.
+Ghost variables exist for proofs: no message, output or variable of a node depends on them. They are
+not needed to decide whether a step conforms, and some grow with the whole history.
 """
 
 from __future__ import annotations

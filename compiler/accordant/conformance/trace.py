@@ -1,4 +1,4 @@
-"""Holding a real run, all nodes together, to the proved model.
+"""Trace validation: checks a real run of all nodes against the model.
 
 Nodes record their own steps, each in its own order. The checker makes one execution of them: it
 takes the next step of any node, where that is the delivery of a message only if the message has
@@ -6,19 +6,19 @@ been sent by a step taken before. *This finds an execution if there is one.* In 
 network is the set of messages ever sent, so a step that could be taken stays possible while
 other nodes step: it depends on its own node, whose steps are in order, and on a message's being
 in a set that only grows. So whatever order exists, its first step that was not yet taken can be
-taken; and if no node can go on while some have steps left, there is no order, and a message was
-delivered that nobody had sent. A life of a node begins after a crash of the one before.
+taken; and if no node can step while some have steps left, there is no order, and a message was
+delivered that nobody had sent. An incarnation of a node begins after a crash of the one before.
 
 A spec may say more of its environment: by `assume`, where what a step needs can be that another
-node is down, or has not done something yet. Then the order matters. The clocks of the nodes tell it
-about as well as it can be told: of what can be taken, the earliest is. If steps are left over
+node is down, or has not done something yet. Then the order matters. The nodes' clocks are the
+best evidence for it, so the earliest enabled step is taken. If steps are left over
 even so, nothing is known.
 
 On `at most once` and `fifo` links only the receiver removes a message, so the argument still holds.
 With clocks the order matters too, and the other nodes' clocks at a step are estimated.
 
-A node may have had a life that is not recorded. What it did before is checked, and what others
-did as far as they did not need it; of the rest nothing is known.
+A node may have had an incarnation that is not recorded. What it did before is checked, and what
+others did as far as they did not need it; of the rest nothing is known.
 
 Beside the records runs the module's code (`shadow`). Each step, with its recorded effects, goes to
 the `Monitor`: the model has to have an action that does just that. At the end each node is made to
@@ -63,7 +63,7 @@ from accordant.conformance.clocks import EstimatedClocks
 from accordant.conformance.explain import Nearest, nearest
 from accordant.conformance.monitor import Monitor, Violation
 from accordant.conformance.objects import UndecidedHistory
-from accordant.conformance.recorded import Life, NodeTrace, RecordedStep, Recording
+from accordant.conformance.recorded import NodeTrace, RecordedIncarnation, RecordedStep, Recording
 from accordant.conformance.shadow import ForeignEffects, MixedShadow, Shadow
 from accordant.conformance.slice import (
     steps_only,
@@ -82,7 +82,7 @@ class Place:
     path: Path
     line: int
     number: int
-    step: Handled | None  # None: the beginning of a life
+    step: Handled | None  # None: the beginning of an incarnation
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +127,7 @@ class Unfinished:
 
     `time`: the limit was reached. `order`: the next steps need something that the spec assumes,
     at `place` for example, and no order was found in which it is so; `assumed` are the lines of the
-    spec that say it. `gap`: before the life at `place`, the node did something that is not
+    spec that say it. `gap`: before the incarnation at `place`, the node did something that is not
     recorded. `history`: too many operations overlap to decide whether they are linearizable.
     `empty`: no step is recorded.
     """
@@ -168,7 +168,7 @@ def check_trace(
 
 
 class _Stop(Exception):
-    """The check has come to a verdict."""
+    """The check has reached a verdict."""
 
     def __init__(self, verdict: TraceVerdict) -> None:
         self.verdict = verdict
@@ -207,7 +207,7 @@ _Event: TypeAlias = Union[RecordedStep, _Crashed, _Restarted, _Changed]
 class _Running:
     """A node in the course of the check: what it does, and how far it is.
 
-    Its events end where something is not recorded, before the life `gap`. If it `pauses`, it
+    Its events end where something is not recorded, before the incarnation `gap`. If it `pauses`, it
     has no crash even at its end.
     """
 
@@ -218,25 +218,28 @@ class _Running:
         self.next = 0
         self.number = 0  # recorded steps taken
         self.now = 0  # its clock at the last of them
-        self.gap: Life | None = None
+        self.gap: RecordedIncarnation | None = None
         self.ends: dict[int, int] = {}  # by version, the position after its last step
         version = trace.version
-        for life in trace.lives:
-            if life.gap:
-                self.gap = life
+        for incarnation in trace.incarnations:
+            if incarnation.gap:
+                self.gap = incarnation
                 return
-            if self.events and not life.goes_on:
+            if self.events and not incarnation.resumed:
                 down = self.events[-1].time
-                self.events += [_Crashed(life.line, down, False), _Restarted(life.line, life.time)]
-            for index in range(version, life.version) if self.events else ():
-                self.events.append(_Changed(life.line, life.time, index, "upgrade"))
-            for index in reversed(range(life.version, version)) if self.events else ():
-                self.events.append(_Changed(life.line, life.time, index, "rollback"))
-            self.events += life.happened
-            version = life.version if self.events else version
-            self.ends |= {life.version: len(self.events)} if life.happened else {}
-        if self.events and not pauses and not trace.lives[-1].ended:
-            self.events.append(_Crashed(trace.lives[-1].line, math.inf, True))
+                self.events += [
+                    _Crashed(incarnation.line, down, False),
+                    _Restarted(incarnation.line, incarnation.time),
+                ]
+            for index in range(version, incarnation.version) if self.events else ():
+                self.events.append(_Changed(incarnation.line, incarnation.time, index, "upgrade"))
+            for index in reversed(range(incarnation.version, version)) if self.events else ():
+                self.events.append(_Changed(incarnation.line, incarnation.time, index, "rollback"))
+            self.events += incarnation.happened
+            version = incarnation.version if self.events else version
+            self.ends |= {incarnation.version: len(self.events)} if incarnation.happened else {}
+        if self.events and not pauses and not trace.incarnations[-1].ended:
+            self.events.append(_Crashed(trace.incarnations[-1].line, math.inf, True))
 
     @property
     def event(self) -> _Event | None:
@@ -284,10 +287,12 @@ class _Checker:
             node: _Running(shadow(trace), trace, trace.role in pausing(module))
             for node, trace in recording.traces.items()
         }
-        lives = [life for trace in recording.traces.values() for life in trace.lives]
-        self._total = sum(len(life.happened) for life in lives)
-        self._undone = sum(len(life.undone) for life in lives)
-        self._lives = len(lives)
+        incarnations = [
+            incarnation for trace in recording.traces.values() for incarnation in trace.incarnations
+        ]
+        self._total = sum(len(incarnation.happened) for incarnation in incarnations)
+        self._undone = sum(len(incarnation.undone) for incarnation in incarnations)
+        self._lives = len(incarnations)
         self._steps = 0
         self._sent = Sent()
         self._in_flight = InFlight(module)
@@ -352,7 +357,7 @@ class _Checker:
     # --- one execution of all nodes ------------------------------------------------------------
 
     def _advance(self, running: _Running) -> None:
-        """Let a node go on until it has nothing left to do, or waits for a message."""
+        """Step a node until it has nothing left to do, or waits for a message."""
         while (event := running.event) is not None:
             if not isinstance(event, RecordedStep):
                 self._fault(running, event)
@@ -506,8 +511,8 @@ class _Checker:
             detail = f"{trace.lost.done} commits completed, but {trace.lost.found} were recovered"
             self._stop("durability", "store", detail, place)
         lasting = {*self._module.NEVER_CRASHES, *stopping(self._module)}
-        if node.up and node.role not in lasting and trace.lives:
-            last = Place(node.id, trace.path, trace.lives[-1].line, running.number, None)
+        if node.up and node.role not in lasting and trace.incarnations:
+            last = Place(node.id, trace.path, trace.incarnations[-1].line, running.number, None)
             self._crash(running, last)
             node.boot()
             self._monitor.after(Restart(node.id), node.code, ())
@@ -522,8 +527,8 @@ class _Checker:
         assert running.event is not None
         name = self._codec.name(message)
         detail = f"{receiver} received {name}{self._text(message)}, which {sender} had not sent"
-        for life in self._nodes[sender].trace.lives:
-            for undone in life.undone:
+        for incarnation in self._nodes[sender].trace.incarnations:
+            for undone in incarnation.undone:
                 if self._sends(undone, Deliver(receiver, sender, message)):
                     detail += (
                         f": {sender} would have sent it after its step at line {undone.line}, "
@@ -612,7 +617,7 @@ class _Checker:
     persist = staticmethod(Node.persist)
 
     def send(self, node: Node, effect: Send) -> None:
-        """Add a message to the network; who waits for it can go on."""
+        """Add a message to the network; wake the nodes that wait for it."""
         key = (node.id, effect.receiver, effect.message)
         self._sent.add(*key)
         self._in_flight.add(*key)

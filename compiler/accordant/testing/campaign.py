@@ -1,4 +1,4 @@
-"""Campaigns: many seeds, in parallel processes, and what came of them as one value.
+"""Campaigns: many seeds, in parallel processes, with one result.
 
 The processes that run them load the module for themselves. A share of the runs is repeated in
 another half of them, where strings hash differently: were there any source of nondeterminism that
@@ -98,7 +98,7 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class CampaignResult:
-    """What came of a campaign.
+    """The result of a campaign.
 
     Everything but the times depends on the plan alone, unless a violation stops it early:
     then `found` is that of the smallest seed with one, and the other numbers say what was
@@ -146,7 +146,7 @@ class CampaignError(AccordantError):
 
 @dataclass(slots=True)
 class _Chunk:
-    """What came of some seeds in a row; `repeat` if this is their second run."""
+    """The result of consecutive seeds; `repeat` if this is their second run."""
 
     first: int
     count: int
@@ -171,7 +171,7 @@ def run_campaign(
 ) -> CampaignResult:
     """Run a campaign; `LoadError`, `ClusterError`, `CheckingError` if the plan cannot be run.
 
-    `crew`: who runs the seeds, in place of `plan.jobs` processes here.
+    `crew` is a worker pool that runs the seeds, in place of `plan.jobs` local processes.
     """
     started = time.perf_counter()
     module = load(plan.module)

@@ -84,7 +84,7 @@ def values(
     pool: int = 3,
     landmarks: Sequence[int] = (),
 ) -> st.SearchStrategy[Any]:
-    """Return a strategy for values of `shape`; the other arguments are as in `draw`."""
+    """Return a strategy for values of `shape`; the other arguments are as in `random_values.py`."""
     inner = partial(values, members=members, pool=pool, landmarks=landmarks)
     match shape:
         case BoolShape():

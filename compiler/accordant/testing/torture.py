@@ -21,7 +21,7 @@ from accordant_runtime.cluster.clients import Load, LoadOptions
 from accordant_runtime.cluster.cluster import Cluster, Happening
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
-from accordant_runtime.cluster.nemesis import FAULTS, Nemesis, possible_faults
+from accordant_runtime.cluster.nemesis import FAULTS, Nemesis, fault_named, possible_faults
 from accordant_runtime.cluster.plan import cluster_with
 from accordant_runtime.cluster.random_load import RandomLoad
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions, way_back
@@ -90,7 +90,7 @@ class TortureOptions:
 
 @dataclass(slots=True)
 class Result:
-    """What came of a run. `wrong` are acknowledged writes that were not found, and what was.
+    """The result of a run. `wrong` are acknowledged writes that were not found, and what was.
 
     `seconds` is how long the load lasted, which is less than planned if the run was ended early.
     `trace` is None if there was no model to check it against, `stuck` what kept the cluster from
@@ -156,12 +156,12 @@ async def torture(
         app=options.application,
         tls=options.tls,
         trace=options.trace,
-        tell=False,
+        collect_outputs=False,
         store=options.store,
         environment={LOG_VARIABLE: str(options.log_bytes)},
         log_level="info",
         notice=notice,
-        apart=True,  # replicas must agree whatever order their hashes give to things
+        separate_hash_seeds=True,  # replicas must agree whatever order their sets have
         constants=options.constants,
         shared=options.shared,
     )
@@ -216,13 +216,13 @@ async def torture_randomly(
         app=app,
         tls=options.tls,
         trace=options.trace,
-        tell=False,
+        collect_outputs=False,
         answers=answers if app is None else None,
         constants=constants,
         shared=options.shared,
         store=options.store,
         notice=notice,
-        apart=True,
+        separate_hash_seeds=True,
     )
     await cluster.start()
     result = Result(random=True, nodes=len(cluster.members))
@@ -310,7 +310,7 @@ async def _disturb(
         possible.remove("full disk")  # only an application looks at the free space
     if result.random:
         possible.discard("members")  # random requests change the configuration themselves
-    faults = [fault for fault in options.faults if fault in possible]
+    faults = [fault for fault in map(fault_named, options.faults) if fault in possible]
     if not faults:
         raise ClusterFailure(
             "none of the faults applies: `clock` needs a spec without clocks, `full disk` an "

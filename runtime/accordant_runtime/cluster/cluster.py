@@ -25,9 +25,9 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from accordant_runtime.cluster.backup import back_up, restore
-from accordant_runtime.cluster.driver import NodeDown, Told, encode_answers, overdue
+from accordant_runtime.cluster.driver import NodeDown, NodeOutput, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, groups_of
-from accordant_runtime.cluster.forking import Births
+from accordant_runtime.cluster.forking import Forker
 from accordant_runtime.cluster.launch import Launch
 from accordant_runtime.cluster.members import Membership
 from accordant_runtime.cluster.plan import Layout, configure, hold, member, write_view
@@ -60,14 +60,15 @@ class Cluster(Membership):
 
     `data` is its directory, by default a temporary one that is removed in the end. `app` is the
     application of every node, `package.module:factory`; without one, `answers` answers the spec's
-    questions. `tell` is whether outputs are reported here, by default if there is no application,
-    and `note_outputs` whether they go among what happens, and are not kept. `links` off connects
-    the nodes directly; then nothing can be partitioned. `constants` are the `const` variables, by
-    the name of a node, or of a role for all its nodes; `data` may have them from an earlier run.
-    `environment` has variables that the applications find in the environment of their process.
-    `store` is what opens a node's store, for tests with a wrong one. `notice` is called with what
-    happens. Nodes are forked from one process, and so agree on the hashes of strings; with `apart`
-    they don't, as nodes on machines of their own. `shared` has the shared constants, by name.
+    questions. `collect_outputs` is whether outputs are reported here, by default if there is no
+    application; with `note_outputs` they go to the event log instead of `outputs`. `links` off
+    connects the nodes directly; then nothing can be partitioned. `constants` are the `const`
+    variables, by the name of a node, or of a role for all its nodes; `data` may have them from an
+    earlier run. `shared` has the shared constants, by name. `environment` has environment variables
+    for the nodes. `store` opens a node's store, for tests with a faulty one. `notice` is called
+    with each entry of the event log. Nodes are forked from one process, and so agree on the hashes
+    of strings, unless they get `separate_hash_seeds`, as on separate machines. `tell` and `apart`
+    are the former names of `collect_outputs` and `separate_hash_seeds`.
 
     A cluster whose nodes died by themselves raises `ClusterFailure` when it is left, unless
     that was asked for.
@@ -93,6 +94,8 @@ class Cluster(Membership):
         notice: Callable[[Happening], None] = lambda _: None,
         apart: bool = False,
         shared: Mapping[str, object] | None = None,
+        collect_outputs: bool | None = None,
+        separate_hash_seeds: bool = False,
     ) -> None:
         self._given = module
         self._asked = nodes
@@ -106,19 +109,20 @@ class Cluster(Membership):
         self._answers = dict(answers or {})
         self._constants = constants or {}
         self._shared = shared
-        self._tell = app is None if tell is None else tell
+        collect = tell if collect_outputs is None else collect_outputs
+        self._collect_outputs = app is None if collect is None else collect
         self._note_outputs = note_outputs
         self._store = store
         self._environment = environment or {}
         self._log_level = log_level
         self._notice = notice
-        self._forked_apart = apart
-        self._births: dict[NodeId, Births] = {}
+        self._separate_seeds = separate_hash_seeds or apart
+        self._forkers: dict[NodeId, Forker] = {}
         self._arrived = asyncio.Event()
         self.reconfiguring = asyncio.Lock()
         self._may_start = asyncio.Event()
         self._may_start.set()
-        self._told: list[Told] = []
+        self._told: list[NodeOutput] = []
         self._listeners: list[Callable[[NodeId, Message], None]] = []  # to outputs
         self._links: dict[frozenset[NodeId], Link] = {}
         self._processes: dict[NodeId, NodeProcess] = {}
@@ -130,7 +134,7 @@ class Cluster(Membership):
         self.layout: Layout
         self.config: ClusterConfig
 
-    # --- life --------------------------------------------------------------------------------
+    # --- lifecycle----------------------------------------------------------------------------
 
     async def __aenter__(self) -> Cluster:
         await self.start()
@@ -183,7 +187,17 @@ class Cluster(Membership):
             shared=self._shared,
         )
         self._launch = Launch(
-            "", "", "", "", -1, self._app, None, self._log_level, self._store, self._tell, answers
+            "",
+            "",
+            "",
+            "",
+            -1,
+            self._app,
+            None,
+            self._log_level,
+            self._store,
+            self._collect_outputs,
+            answers,
         )
         await self.arrange(config)
         await _all(process.start() for process in self._processes.values())
@@ -208,11 +222,11 @@ class Cluster(Membership):
                 self._processes[id].reload()
         for link in [links.pop(pair) for pair in list(links) if not pair <= config.nodes.keys()]:
             await link.close()
-        if self._forked_apart:
-            await _all(self._births.pop(id).close() for id in before.keys() - config.nodes.keys())
+        if self._separate_seeds:
+            await _all(self._forkers.pop(id).close() for id in before.keys() - config.nodes.keys())
 
     def _process(self, id: NodeId, view: Path, others: Iterable[NodeProcess]) -> NodeProcess:
-        directory, apart = self.layout.node(id), self._forked_apart
+        directory, separate = self.layout.node(id), self._separate_seeds
         launch = replace(
             next((other.launch for other in others), self._launch),
             module=str(self._path.resolve()),
@@ -223,10 +237,10 @@ class Cluster(Membership):
             trace=str(self.layout.trace(id)) if self._trace else None,
             clock=0.0,
         )
-        births = Births("uvloop", *_ours(self._app), apart=apart)
-        births = self._births.setdefault(id if apart else "", births)
+        forker = Forker("uvloop", *_ours(self._app), exclusive=separate)
+        forker = self._forkers.setdefault(id if separate else "", forker)
         log = directory / "log"
-        return NodeProcess(launch, log, births, self._environment, self._changed, self._output)
+        return NodeProcess(launch, log, forker, self._environment, self._changed, self._output)
 
     async def stop(self) -> None:
         """Stop all nodes and links; nothing of them is left."""
@@ -236,7 +250,7 @@ class Cluster(Membership):
         try:
             with suppress(ClusterFailure, NodeDown):
                 await _all(process.stop() for process in self._processes.values())
-            await _all(births.close() for births in self._births.values())
+            await _all(forker.close() for forker in self._forkers.values())
             for link in self._links.values():
                 await link.close()
             self._links.clear()
@@ -397,13 +411,15 @@ class Cluster(Membership):
         await process.start()
         return refused
 
-    async def set_weather(self, node: NodeId, share: float, delay: float) -> None:
+    async def set_message_faults(self, node: NodeId, share: float, delay: float) -> None:
         """Let a share of the messages to a node be lost, doubled, or late by up to `delay` s.
 
-        A life of a node begins in good weather.
+        A node starts without such faults.
         """
-        await self.process(node).order("weather", [share, delay])
+        await self.process(node).order("message faults", [share, delay])
         self.note(f"{node}: {share:.0%} of the messages are lost, duplicated or delayed")
+
+    set_weather = set_message_faults  # its former name
 
     async def set_clock(self, node: NodeId, shift: float) -> None:
         """Set a node's wall clock ahead, or back, by `shift` seconds, also for later lives."""
@@ -564,7 +580,7 @@ class Cluster(Membership):
     # --- the driver ----------------------------------------------------------------------------
 
     @property
-    def outputs(self) -> list[Told]:
+    def outputs(self) -> list[NodeOutput]:
         """All outputs so far."""
         return self._told
 
@@ -578,7 +594,7 @@ class Cluster(Membership):
         if self._note_outputs:
             self.note(f"{node} output {show(output):.200}")
         else:
-            self._told.append(Told(node, output))
+            self._told.append(NodeOutput(node, output))
         self._arrived.set()
 
     async def request(self, node: NodeId, request: Message) -> bool:

@@ -29,14 +29,17 @@ class WentDown(NodeDown):
 
 
 @dataclass(frozen=True, slots=True)
-class Told:
-    """An output of the spec, and the node that told it."""
+class NodeOutput:
+    """An output of the spec, and the node that made it."""
 
     node: NodeId
     output: Message
 
 
-def overdue(time: str, outputs: Sequence[Told]) -> str:
+Told = NodeOutput  # its former name
+
+
+def overdue(time: str, outputs: Sequence[NodeOutput]) -> str:
     """Return what to say of a condition that does not hold after a time, with the last outputs."""
     last = [f"{told.node} output {show(told.output):.200}" for told in outputs[-5:]]
     return "\n".join([f"the condition does not hold after {time}", *last])
@@ -68,8 +71,8 @@ class Driver(Protocol):
         """All nodes, in order."""
 
     @property
-    def outputs(self) -> Sequence[Told]:
-        """All outputs so far; of each node in order, through all its lives.
+    def outputs(self) -> Sequence[NodeOutput]:
+        """All outputs so far; of each node in order, through all its incarnations.
 
         Of outputs that came just before a crash some may be missing, as they are for an
         application: it dies with its node.

@@ -1,10 +1,10 @@
-"""The process that a cluster's nodes are forked from.
+"""The fork server: the process that a cluster's nodes are forked from.
 
-It has imported what a node needs, which takes a new Python half a second; a fork of it takes a few
-milliseconds. For each birth the cluster (`forking.py`) sends a byte and four descriptors: a file
-with a `Birth`, the node's line and log, and a socket, which is told the node's process and in the
-end its exit code. This process ends when that of the cluster does, and its nodes with it; and when
-it has had no nodes for a while (`fork_server_pool.py`).
+It has imported what a node needs, which takes a new Python half a second; a fork takes a few
+milliseconds. For each node the cluster (`forking.py`) sends a byte and four descriptors: a file
+with a `ForkRequest`, the node's control channel and log, and a socket on which it gets the node's
+pid and later its exit code. The server and its nodes end when the cluster's process does. The
+server also ends when it has had no nodes for a while.
 """
 
 from __future__ import annotations
@@ -22,33 +22,33 @@ from typing import Final
 import msgspec
 
 from accordant_runtime.cluster import node_main
-from accordant_runtime.cluster.launch import BIRTH_DESCRIPTORS, Birth, Launch
+from accordant_runtime.cluster.launch import FORK_DESCRIPTORS, ForkRequest, Launch
 
 _IDLE_SECONDS: Final = 60.0
 _SHORT_NAME: Final = 15  # PR_SET_NAME
 
 
 def main() -> int:
-    """Serve the socket that the first argument says, with the other arguments imported.
+    """Serve the socket in the first argument, after importing the modules in the others.
 
     This returns in each node as well, with its exit code.
     """
     node_main.die_with_parent()
     control = socket.socket(fileno=int(sys.argv[1]))
     for module in sys.argv[2:]:
-        with suppress(ImportError):  # who needs it says so better
+        with suppress(ImportError):  # a node that needs it reports a better error
             import_module(module)
     gc.collect()
     gc.freeze()
-    launch = _Nursery(control).serve()
+    launch = _Server(control).serve()
     return 0 if launch is None else node_main.main(launch)
 
 
-class _Nursery:
+class _Server:
     def __init__(self, control: socket.socket) -> None:
         self._control = control
         self._nodes: dict[int, socket.socket] = {}
-        """Who is told of a node's end, by the node's process."""
+        """The socket that gets each node's exit code, by pid."""
 
     def serve(self) -> Launch | None:
         """Fork nodes until the cluster has gone; in a node, return how it is to run."""
@@ -57,7 +57,7 @@ class _Nursery:
         signal.signal(signal.SIGCHLD, lambda number, frame: None)
         signal.set_wakeup_fd(waker.fileno(), warn_on_full_buffer=False)
         with woken, waker, self._control, selectors.DefaultSelector() as selector:
-            selector.register(woken, selectors.EVENT_READ, self._bury)
+            selector.register(woken, selectors.EVENT_READ, self._reap)
             selector.register(self._control, selectors.EVENT_READ)
             while True:
                 ready = selector.select(None if self._nodes else _IDLE_SECONDS)
@@ -66,18 +66,18 @@ class _Nursery:
                 for key, _ in ready:
                     if key.fileobj is woken:
                         woken.recv(4096)
-                        self._bury()
+                        self._reap()
                         continue
-                    word, descriptors, _, _ = socket.recv_fds(self._control, 1, BIRTH_DESCRIPTORS)
-                    if not word:
+                    byte, descriptors, _, _ = socket.recv_fds(self._control, 1, FORK_DESCRIPTORS)
+                    if not byte:
                         return None
-                    launch = self._bear(*descriptors)
+                    launch = self._fork(*descriptors)
                     if launch is not None:
                         return launch
 
-    def _bear(self, birth: int, channel: int, log: int, told: int) -> Launch | None:
+    def _fork(self, request: int, channel: int, log: int, status: int) -> Launch | None:
         """Fork a node; return in it how it is to run."""
-        listener = socket.socket(fileno=told)
+        listener = socket.socket(fileno=status)
         try:
             pid = os.fork()
         except OSError as error:
@@ -86,8 +86,8 @@ class _Nursery:
             pid = -1
         if pid == 0:
             listener.close()
-            return self._begin(birth, channel, log)
-        for descriptor in (birth, channel, log):
+            return self._begin(request, channel, log)
+        for descriptor in (request, channel, log):
             os.close(descriptor)
         if pid > 0:
             self._nodes[pid] = listener
@@ -95,8 +95,8 @@ class _Nursery:
                 listener.sendall(f"{pid}\n".encode())
         return None
 
-    def _begin(self, birth: int, channel: int, log: int) -> Launch:
-        """Make this process one of its own: nothing of the others' is left in it."""
+    def _begin(self, request: int, channel: int, log: int) -> Launch:
+        """Set up a forked process: its session, streams, environment and directory."""
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         for listener in self._nodes.values():
@@ -107,16 +107,16 @@ class _Nursery:
             os.dup2(descriptor, standard)
         os.close(nothing)
         os.close(log)
-        with open(birth, "rb") as file:
-            said = msgspec.json.decode(file.read(), type=Birth)
+        with open(request, "rb") as file:
+            given = msgspec.json.decode(file.read(), type=ForkRequest)
         os.environ.clear()
-        os.environb.update(said.environment)
-        os.chdir(said.directory)
-        _name_process(said.launch.id)
-        return msgspec.structs.replace(said.launch, channel=channel)
+        os.environb.update(given.environment)
+        os.chdir(given.directory)
+        _name_process(given.launch.id)
+        return msgspec.structs.replace(given.launch, channel=channel)
 
-    def _bury(self) -> None:
-        """Tell the exit codes of nodes that have ended."""
+    def _reap(self) -> None:
+        """Report the exit codes of nodes that have ended."""
         while self._nodes:
             pid, status = os.waitpid(-1, os.WNOHANG)
             if pid == 0:

@@ -1,8 +1,8 @@
 """What a cluster tells the process of a node, and what they say to each other.
 
-The process begins with one JSON object, `Birth`. Then the two talk over a pair of sockets, one JSON
-object a line. The cluster sends `Order`s, and gets a `Report` for each, with its
-number; reports with the number 0 come by themselves.
+The process begins with one JSON object, `ForkRequest`. Then the two talk over a pair of sockets,
+one JSON object a line. The cluster sends `Order`s, and gets a `Report` for each, with its number;
+reports with the number 0 come by themselves.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
     """How a node's process runs. `channel` is the descriptor of its socket.
 
     `store` names a factory of another store, as `package.module:factory`, to break what the real
-    one promises. With `tell` outputs are reported. `answers` are by the name of the question.
-    `version` is the hash that the cluster expects of the module.
+    one promises. With `report_outputs` the cluster gets the outputs. `answers` are by the name of
+    the question. `version` is the hash that the cluster expects of the module.
     """
 
     module: str
@@ -32,29 +32,29 @@ class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
     trace: str | None = None
     log_level: str = "info"
     store: str | None = None
-    tell: bool = True
+    report_outputs: bool = True
     answers: dict[str, Any] = {}
     clock: float = 0.0
     version: str = ""
 
 
-class Birth(msgspec.Struct, frozen=True):
-    """How a process becomes that of a node: with which variables, in which directory."""
+class ForkRequest(msgspec.Struct, frozen=True):
+    """A request to the fork server: the node, its environment variables and its directory."""
 
     launch: Launch
     environment: list[tuple[bytes, bytes]]
     directory: bytes
 
 
-BIRTH_DESCRIPTORS: Final = 4
-"""What comes with it; see fork_server.py."""
+FORK_DESCRIPTORS: Final = 4
+"""The file descriptors that come with it; see fork_server.py."""
 
 
 class Order(msgspec.Struct, frozen=True, omit_defaults=True):
-    """`do` is `status`, `variables`, `request`, `answer`, `clock`, `weather` or `disk`.
+    """`do` is `status`, `variables`, `request`, `answer`, `clock`, `message faults` or `disk`.
 
-    `clock`: a shift in seconds. `weather`: the arguments of `WeatheredHost.weather`. `disk`: from
-    now on the store cannot write beyond so many bytes more; the node dies of it.
+    `clock`: a shift in seconds. `message faults`: the arguments of `set_message_faults`. `disk`:
+    from now on the store cannot write beyond so many bytes more; the node dies of it.
     """
 
     number: int

@@ -1,8 +1,7 @@
-"""A node that some messages reach late, twice, or never.
+"""A host that delays, duplicates or loses some of the messages that it receives.
 
-Between two nodes there is a connection, which keeps messages in order; so a real network shows
-little of what the proofs allow. This host holds messages up where they come in, before the node has
-seen them: what it takes then, and writes down in its trace, is what a worse network would bring.
+TCP keeps messages in order, so a real network shows little of what the proofs allow. This host
+injects faults before the node sees a message, so its steps and trace are those of a worse network.
 
 The faults stay within the module's declarations. An at-most-once message is never duplicated. Fifo
 and reliable messages are delayed in order, or lost with their connection, which their link repairs.
@@ -23,18 +22,18 @@ _BREAKS: Final = 0.25
 """The share of the faults of a durable link that break its connection."""
 
 
-class WeatheredHost(Host):
-    """A host in the weather that `weather` has said, none at first."""
+class MessageFaultHost(Host):
+    """A host without faults until `set_message_faults` is called."""
 
     def __init__(self, *arguments: Any, **named: Any) -> None:
         super().__init__(*arguments, **named)
         self._share = 0.0
         self._delay = 0.0
-        self._luck = Random()
+        self._random = Random()
         self._once = kinds(self.module, lambda link: link.once)
         self._next_fault: asyncio.TimerHandle | None = None
 
-    def weather(self, share: float, delay: float) -> None:
+    def set_message_faults(self, share: float, delay: float) -> None:
         """From now on let a share of the messages be lost, doubled, or late by up to `delay` s.
 
         Half of them are late, a quarter is lost, and of a quarter there is a late copy.
@@ -48,22 +47,22 @@ class WeatheredHost(Host):
         if self._links is None or not self._share or not self._running:
             return
         for channel in self._links.channels.values():
-            luck, connection = self._luck.random(), channel.peer.connection
-            if luck < self._share * _BREAKS and connection is not None:
+            drawn, connection = self._random.random(), channel.peer.connection
+            if drawn < self._share * _BREAKS and connection is not None:
                 connection.abort()
-            elif luck < self._share:
-                channel.incoming.delay(self._delay * self._luck.random())
+            elif drawn < self._share:
+                channel.incoming.delay(self._delay * self._random.random())
         self._next_fault = self._loop.call_later(max(self._delay, 0.05), self._disturb_links)
 
     def message(self, peer: NodeId, kind: int, body: Body) -> None:
         """Take a message, or not yet."""
-        if not self._share or (luck := self._luck.random()) >= self._share:
+        if not self._share or (drawn := self._random.random()) >= self._share:
             super().message(peer, kind, body)
             return
-        kind_of_luck = luck / self._share
-        if kind_of_luck < 0.25:
+        fault = drawn / self._share
+        if fault < 0.25:
             return
-        if kind_of_luck < 0.5 and kind not in self._once:
+        if fault < 0.5 and kind not in self._once:
             super().message(peer, kind, body)
-        late = self._delay * self._luck.random()
+        late = self._delay * self._random.random()
         self._loop.call_later(late, super().message, peer, kind, body)

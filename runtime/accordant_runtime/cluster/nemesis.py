@@ -40,6 +40,11 @@ _DAY: Final = 86_400.0
 _DIE_SECONDS: Final = 10.0
 
 
+def fault_named(name: str) -> str:
+    """Return the member of `FAULTS` that a name stands for: `messages` is reported as `weather`."""
+    return "weather" if name == "messages" else name
+
+
 def possible_faults(module: Module) -> tuple[str, ...]:
     """Return the faults that stay within what a spec assumes.
 
@@ -348,7 +353,7 @@ class Nemesis:
         """Let messages be lost, come twice, and overtake each other."""
         for node in nodes:
             share, delay = random.uniform(0.05, 0.5), random.uniform(0.01, 0.3)
-            await self._cluster.set_weather(node, share, delay)
+            await self._cluster.set_message_faults(node, share, delay)
         await self._wait(random, self._length)
         for node in nodes:
-            await self._cluster.set_weather(node, 0.0, 0.0)
+            await self._cluster.set_message_faults(node, 0.0, 0.0)

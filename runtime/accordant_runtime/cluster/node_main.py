@@ -1,8 +1,7 @@
-"""The process of a node: the same host as `accordant node`, with a line to the cluster around it.
+"""The process of a local cluster's node: the host of `accordant node`, with a control channel.
 
-Over the line (`launch.py`) the cluster asks for the node's variables, gives it requests, hears
-its outputs, and disturbs it: the clock jumps, the disk refuses to write. When the line breaks, the
-cluster has gone, and the node dies as by SIGKILL.
+Over the channel (`launch.py`) the cluster reads the node's variables, submits requests, receives
+outputs and injects faults. When the channel closes, the node dies as if by SIGKILL.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ from accordant_runtime.cluster.launch import (
     line,
     order_decoder,
 )
-from accordant_runtime.cluster.message_faults import WeatheredHost
+from accordant_runtime.cluster.message_faults import MessageFaultHost
 from accordant_runtime.cluster.variables import brief, variables
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Message, Module, NodeId
@@ -97,14 +96,16 @@ class Controlled:
     It reports outputs, and answers the questions that it has an answer for.
     """
 
-    def __init__(self, codec: Codec, module: Module, inner: Application | None, tell: bool) -> None:
+    def __init__(
+        self, codec: Codec, module: Module, inner: Application | None, report: bool
+    ) -> None:
         self._codec = codec
         self._inner: Application = NoApplication() if inner is None else inner
         self._names = {class_: name for name, class_ in module.QUESTIONS.items()}
-        self._tell = tell
+        self._reports = report
         self._pack, self._shapes = boundary_of(module).pack, codec.types.answers()
-        self.stored_outputs = tell if inner is None else stores_outputs(inner)
-        self.goes_on = not forgets(self._inner)
+        self.stored_outputs = report if inner is None else stores_outputs(inner)
+        self.pause_on_stop = not forgets(self._inner)
         self.answers: dict[str, object] = {}
         self.awaited: Collection[str] = getattr(self._inner, "awaited", ())
         self.peers_changed = getattr(self._inner, "peers_changed", lambda: None)
@@ -116,7 +117,7 @@ class Controlled:
 
     def output(self, output: Message) -> Awaitable[object] | None:
         """Report an output and pass it on."""
-        if self._tell:
+        if self._reports:
             self.line.send(
                 Report(kind="output", value=self._codec.encode_message(self._pack(output)))
             )
@@ -161,17 +162,17 @@ class Child:
         self._codec = Codec(module)
         self._answers = self._codec.decode_answers(launch.answers)
         self._application: Controlled
-        self.host: WeatheredHost
+        self.host: MessageFaultHost
 
     def _make(self) -> None:
         """Make the application, which may need the running event loop, and its node."""
         launch = self._launch
         inner = None if self._factory is None else make(self._factory)
         # An application that nobody listens to runs without anything in between.
-        plain = inner is not None and not launch.tell and not launch.answers
-        self._application = Controlled(self._codec, self._module, inner, launch.tell)
+        plain = inner is not None and not launch.report_outputs and not launch.answers
+        self._application = Controlled(self._codec, self._module, inner, launch.report_outputs)
         self._application.answers |= self._answers
-        self.host = WeatheredHost(
+        self.host = MessageFaultHost(
             self._module,
             launch.id,
             read_config(Path(launch.cluster)),
@@ -229,11 +230,11 @@ class Child:
                 self._line.send(Report(order.number, "error", str(error)))
                 continue
             if isinstance(value, asyncio.Future):
-                value.add_done_callback(partial(self._tell, order.number))
+                value.add_done_callback(partial(self._report_result, order.number))
             else:
                 self._line.send(Report(order.number, value=value))
 
-    def _tell(self, number: int, done: asyncio.Future[Any]) -> None:
+    def _report_result(self, number: int, done: asyncio.Future[Any]) -> None:
         stopped = "the node stopped before completing the command"
         if done.cancelled():
             self._line.send(Report(number, "error", stopped))
@@ -261,8 +262,8 @@ class Child:
                 self._application.answers |= codec.decode_answers(argument)
             case "clock":
                 self._clock.shift += argument
-            case "weather":
-                self.host.weather(*argument)
+            case "message faults":
+                self.host.set_message_faults(*argument)
             case "disk":
                 self._disk.fail(argument)
             case "room":

@@ -16,7 +16,7 @@ import msgspec
 
 from accordant_runtime.cluster.driver import NodeDown, WentDown
 from accordant_runtime.cluster.errors import ClusterFailure
-from accordant_runtime.cluster.forking import Births, Born
+from accordant_runtime.cluster.forking import ForkedProcess, Forker
 from accordant_runtime.cluster.launch import (
     LONGEST_LINE,
     Launch,
@@ -47,7 +47,7 @@ class NodeProcess:
         self,
         launch: Launch,
         log: Path,
-        births: Births,
+        forker: Forker,
         environment: Mapping[str, str],
         changed: Callable[[NodeProcess], None],
         told: Callable[[NodeId, Any], None],
@@ -55,7 +55,7 @@ class NodeProcess:
         self.launch = launch
         self.id = launch.id
         self.log = log
-        self._births = births
+        self._forker = forker
         self._environment = environment
         self.state: State = "down"
         self.starts = 0
@@ -66,7 +66,7 @@ class NodeProcess:
         self.exit_code: int | None = None
         self._changed = changed
         self._told = told
-        self._process: Born | None = None
+        self._process: ForkedProcess | None = None
         self._writer: asyncio.StreamWriter | None = None
         self._waiting: dict[int, asyncio.Future[Any]] = {}
         self._number = 0
@@ -102,7 +102,7 @@ class NodeProcess:
         try:
             with self.log.open("ab") as log:
                 self._log_start = log.tell()
-                self._process = await self._births.start(
+                self._process = await self._forker.start(
                     self.launch, other.fileno(), log.fileno(), self._environment
                 )
         except OSError as error:
@@ -121,7 +121,7 @@ class NodeProcess:
 
     async def _watch(
         self,
-        process: Born,
+        process: ForkedProcess,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
     ) -> None:

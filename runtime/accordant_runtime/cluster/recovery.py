@@ -140,7 +140,7 @@ def _found(
                 store.commit(rows, incarnation=1)  # so its first start is one after a crash
             owners = choose(module, founding)[0]
             directory.write_directory(new, directory.recorded(founding, id, owners, None))
-            disk_ids.Acquaintances(new)
+            disk_ids.DiskIds(new)
             if (old / APPLICATION).exists():
                 (old / APPLICATION).rename(new / APPLICATION)
             sync_files(new)

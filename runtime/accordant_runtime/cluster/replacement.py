@@ -28,7 +28,7 @@ from accordant_runtime.kv.disk_replacement import inherited, is_raft, newest
 from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.storage.copying import link_files, sync_files
 from accordant_runtime.storage.directory import APPLICATION, StorageError
-from accordant_runtime.storage.disk_ids import Acquaintances, successor, write_notes
+from accordant_runtime.storage.disk_ids import DiskIds, successor, write_notes
 from accordant_runtime.storage.store import DATABASE, SqliteStore, StoreFailure
 
 ASIDE: Final = "before-replace-"
@@ -61,7 +61,7 @@ def replace(layout: Layout, module: Module, nodes: Iterable[str]) -> NodeId:
                 logs[id] = store.load()
             servers = {id: _code(module, config, id, log) for id, log in logs.items()}
             first = _source(module, servers)
-            notes = [Acquaintances(data) for data in others.values()]
+            notes = [DiskIds(data) for data in others.values()]
             names = disks | {id: successor(note.of(id) for note in notes) for id in lost}
             fresh = {id: fresh_data(layout, id) for id in lost}
             for id, path in fresh.items():
@@ -154,7 +154,7 @@ def _disks(directories: Mapping[NodeId, Path]) -> dict[NodeId, str]:
 
     It would lack what its node had.
     """
-    known = {id: Acquaintances(data) for id, data in directories.items()}
+    known = {id: DiskIds(data) for id, data in directories.items()}
     for one, other in combinations(known, 2):
         for here, there in ((one, other), (other, one)):
             met = known[here].of(there)

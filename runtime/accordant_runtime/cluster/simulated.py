@@ -20,7 +20,7 @@ from random import Random
 from types import TracebackType
 from typing import Any, Final, Protocol
 
-from accordant_runtime.cluster.driver import NodeDown, Told, encode_answers, overdue
+from accordant_runtime.cluster.driver import NodeDown, NodeOutput, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, Violated, groups_of, unknown_node
 from accordant_runtime.cluster.plan import cluster_with
 from accordant_runtime.cluster.variables import variables
@@ -157,7 +157,7 @@ class SimulatedCluster:
         return self._world.time
 
     @property
-    def outputs(self) -> list[Told]:
+    def outputs(self) -> list[NodeOutput]:
         """What the nodes have told their applications, in order."""
         return self._world.outputs
 
@@ -342,7 +342,7 @@ class _World:
     def __init__(self, module: Module, random: Random, latency: Latency) -> None:
         self.nodes: dict[NodeId, Node] = {}
         self.heap: list[tuple[int, int, Handled]] = []
-        self.outputs: list[Told] = []
+        self.outputs: list[NodeOutput] = []
         self.time = 0
         self.in_flight = InFlight(module)
         self.waiting: list[Deliver] = []
@@ -389,7 +389,7 @@ class _World:
 
     def tell(self, node: Node, effect: Tell) -> None:
         """Add to the outputs."""
-        self.outputs.append(Told(node.id, self._unpack(effect.output)))
+        self.outputs.append(NodeOutput(node.id, self._unpack(effect.output)))
 
     def arm(self, node: Node, effect: Arm) -> None:
         """Have a timer fire later."""

@@ -7,7 +7,7 @@ from contextlib import nullcontext
 from heapq import heapify
 from typing import Any, Final
 
-from accordant_runtime.cluster.driver import Told
+from accordant_runtime.cluster.driver import NodeOutput
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import sizes
 from accordant_runtime.cluster.simulated import SimulatedCluster
@@ -61,19 +61,19 @@ class UpgradingCluster(SimulatedCluster):
         self.module = old
         self._modules = old, new
         self._wanted: dict[NodeId, int] = {}
-        self._told: list[Told] = []
+        self._told: list[NodeOutput] = []
         self._converted = 0  # how many of the world's outputs were looked at
         pairs = list(zip(self._modules, mixture.versions, strict=True))
         self._inward = [Conversion(module, version.module) for module, version in pairs]
         self._outward = [Conversion(version.module, module) for module, version in pairs]
 
     @property
-    def outputs(self) -> list[Told]:
+    def outputs(self) -> list[NodeOutput]:
         """All outputs so far, each in the version that `module` was when it was made."""
         index, made = self._modules.index(self.module), super().outputs
         for told in made[self._converted :]:
             if (output := self._mixture.versions[index].lower(told.output)) is not None:
-                self._told.append(Told(told.node, self._outward[index](output)))
+                self._told.append(NodeOutput(told.node, self._outward[index](output)))
         self._converted = len(made)
         return self._told
 

@@ -36,15 +36,17 @@ def start(
     answers: Mapping[Any, object] | None = None,
     serve_clients: bool = False,
     keep: int | None = KEEP,
-    goes_on: bool = False,
+    pause_on_stop: bool = False,
     options: Options = DEFAULT_OPTIONS,
     log_level: str = "info",
+    goes_on: bool = False,
 ) -> EmbeddedNode:
     """Return a node of the cluster file that runs inside `async with`, with its state in `data`.
 
     `answers` has a value, or a function of the question, for each question by name or class. `keep`
-    bounds the outputs that wait for a first iterator; None is no bound. `goes_on` is as for an
-    `Application`. Raises `LoadError` and `ConfigError`, and `StorageError` on entry.
+    bounds the outputs that wait for a first iterator; None is no bound. `pause_on_stop`, formerly
+    `goes_on`, is as for an `Application`. Raises `LoadError` and `ConfigError`, and `StorageError`
+    on entry.
     """
     code = load(module, prefer_imported=True)
     if keep is not None and (not isinstance(keep, int) or keep < 0):
@@ -53,7 +55,7 @@ def start(
         raise ConfigError(f"log_level: {log_level!r} is none of {', '.join(_LEVELS)}")
     if serve_clients:
         options = replace(options, serve_clients=True)
-    program = _Program(code, answers or {}, keep, goes_on)
+    program = _Program(code, answers or {}, keep, pause_on_stop or goes_on)
     config, logger = configuration(cluster, code), node_logger(node, log_level)
     return EmbeddedNode(
         Host(code, node, config, Path(data), program, options=options, logger=logger), program
@@ -64,9 +66,9 @@ class _Program:
     """The `Application` of an embedded node."""
 
     def __init__(
-        self, module: Module, answers: Mapping[Any, object], keep: int | None, goes_on: bool
+        self, module: Module, answers: Mapping[Any, object], keep: int | None, pause_on_stop: bool
     ) -> None:
-        self.goes_on = goes_on
+        self.pause_on_stop = pause_on_stop
         self.backlog: Backlog
         self._keep = keep
         self._names = {class_: name for name, class_ in module.QUESTIONS.items()}

@@ -129,8 +129,8 @@ class Application(Protocol):
 
     It may have a method `peers_changed()`, which is called after nodes have joined or left.
 
-    It may have an attribute `goes_on`. If that is True, a process of it knows all that an earlier
-    one was told. Then a node that was stopped, and not killed, goes on where it was: with its
+    It may have an attribute `pause_on_stop`, formerly `goes_on`. True declares that it remembers
+    its outputs across restarts. Then a node that was stopped, and not killed, resumes with its
     volatile variables and its timers, and without the step `recover`.
     """
 
@@ -167,7 +167,7 @@ class Application(Protocol):
 
 def forgets(application: Application) -> bool:
     """Whether an application may have forgotten what it was told before it was started."""
-    return not getattr(application, "goes_on", False)
+    return not getattr(application, "goes_on", getattr(application, "pause_on_stop", False))
 
 
 def stores_outputs(application: Application) -> bool:
@@ -182,7 +182,7 @@ class NoApplication:
     """
 
     stored_outputs = False
-    goes_on = True
+    pause_on_stop = True
 
     async def start(self, node: Node) -> None:
         """Do nothing."""

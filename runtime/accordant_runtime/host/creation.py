@@ -21,7 +21,7 @@ from accordant_runtime.host.directory import recorded, write_directory
 from accordant_runtime.host.identity import identity
 from accordant_runtime.host.zero import choose
 from accordant_runtime.storage.directory import StorageError, unusable
-from accordant_runtime.storage.disk_ids import FILE, Acquaintances
+from accordant_runtime.storage.disk_ids import FILE, DiskIds
 from accordant_runtime.storage.store import DATABASE, Identity, MissingData, SqliteStore, Store
 
 ORIGIN: Final = "origin"
@@ -46,7 +46,7 @@ def create_data(
     if not is_created(data):
         with closing(open_store(data, module, identity(module, config, id))) as store:
             if not store.incarnation:
-                Acquaintances(data)  # names the disk, which completes the creation
+                DiskIds(data)  # names the disk, which completes the creation
                 write_directory(data, recorded(config, id, choose(module, config)[0], None))
                 return
     raise StorageError(

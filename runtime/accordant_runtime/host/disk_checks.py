@@ -1,12 +1,12 @@
-"""Whether a node has the disk that its peers know, and they those that it knows.
+"""Checks in the handshake that a node and its peer have the disks that each remembers.
 
-A node that comes with an empty directory, where it has had another, has forgotten its promises: a
-vote, an entry of a log that it was one of two to have. So nobody who has met it before talks to it,
-and it stops itself as soon as one of them tells it. A peer that may be faulty by the spec is not
-believed so much: it could stop honest nodes. There a node only does not talk to it.
+A node that returns with an empty directory has forgotten its promises, such as votes and log
+entries. So peers that knew its old disk refuse it, and it stops as soon as one of them says so. If
+the spec allows that peer to be faulty, it could stop honest nodes that way; the node then only
+refuses the peer.
 
-A node of another cluster with the same names says the same thing, and must not be believed either.
-The disks tell the clusters apart (`is_foreign`), and every runtime that has them sends them.
+A node of another cluster with the same names makes the same claim, and must not be believed either.
+The disks distinguish the clusters (`is_foreign`), and every runtime that has them sends them.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Final
 
 from accordant_runtime.contract import NodeId
 from accordant_runtime.storage.directory import StorageError
-from accordant_runtime.storage.disk_ids import Acquaintances, unrelated
+from accordant_runtime.storage.disk_ids import DiskIds, unrelated
 from accordant_runtime.wire.hello import DISK, KNOWN
 
 _WAY_ON: Final = (
@@ -46,7 +46,7 @@ class Disks:
         stop: Callable[[StorageError], object],
     ) -> None:
         self._directory = directory
-        self._known = Acquaintances(directory)
+        self._known = DiskIds(directory)
         self._doubtful = doubtful
         self._stop = stop
 

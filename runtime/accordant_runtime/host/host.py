@@ -34,7 +34,6 @@ from accordant_runtime.contract import (
     links,
 )
 from accordant_runtime.host import joining, lifecycle, zero
-from accordant_runtime.host.addresses import check_addresses
 from accordant_runtime.host.admission import Admission
 from accordant_runtime.host.application import Application, NoApplication, forgets, stores_outputs
 from accordant_runtime.host.application import HostError as HostError
@@ -50,7 +49,7 @@ from accordant_runtime.host.events import DELIVER, REQUEST
 from accordant_runtime.host.identity import assumed, identity, shared
 from accordant_runtime.host.incoming import Intake
 from accordant_runtime.host.links import Links, durable_kinds
-from accordant_runtime.host.listening import bind
+from accordant_runtime.host.listening import bind, check_addresses
 from accordant_runtime.host.logs import node_logger
 from accordant_runtime.host.members import Members, Removed
 from accordant_runtime.host.node_clock import NodeClock, SystemClock

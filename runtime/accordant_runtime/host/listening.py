@@ -6,7 +6,8 @@ import asyncio
 import socket
 from typing import Any, Final
 
-from accordant_runtime.host.config import Address, ConfigError
+from accordant_runtime.host.config import Address, ConfigError, NodeConfig
+from accordant_runtime.host.tls import is_loopback
 
 _USER_TIMEOUT: Final = 10_000
 """After so many milliseconds without an acknowledgement a connection is given up."""
@@ -63,3 +64,16 @@ def tune(sock: Any) -> None:
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _USER_TIMEOUT)
     if hasattr(socket, "TCP_NOTSENT_LOWAT"):
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _UNSENT)
+
+
+def check_addresses(config: NodeConfig, *, has_tls: bool) -> None:
+    """Raise `ConfigError` if an address without TLS is reachable from other machines."""
+    certificates = "make certificates with `accordant certs`, "
+    plain = [] if has_tls else [config.address, config.clients]
+    # Metrics never have TLS.
+    for address, remedy in (*((each, certificates) for each in plain), (config.metrics, "")):
+        if address is not None and not is_loopback(address):
+            raise ConfigError(
+                f"{address} is reachable from other machines and would have no TLS; {remedy}use a "
+                "loopback address, or allow it with --insecure-listen"
+            )

@@ -1,7 +1,7 @@
-"""Who leads, and since when: a line in the log when the state of a node's role has changed.
+"""Logs changes of the state of a node's role, such as becoming the leader.
 
-A role may change its state with every request. So there is one line a second at most: a change that
-comes sooner after the last line waits for its second, and is told only if it has lasted till then.
+A role may change its state with every request, so at most one line is logged per second. An earlier
+change is logged when the second is over, if the node is still in that state.
 """
 
 from __future__ import annotations
@@ -68,6 +68,6 @@ class States:
         )
 
     def close(self) -> None:
-        """Tell nothing any more."""
+        """Stop logging."""
         if self._waiting is not None:
             self._waiting.cancel()

@@ -95,6 +95,11 @@ class Statistics:
         yield _counter("received", "Messages received from a peer.", "peer", self.received)
         yield _counter("dropped", "Messages that this node dropped.", "peer", self.dropped)
         yield _counter("refused", "Frames and connections refused.", "reason", self.refused)
+        yield CounterMetricFamily(
+            "accordant_evicted_handshakes",
+            "Connections closed because too many handshakes were pending.",
+            self.refused.get("strangers", 0),  # a second label value would count them twice
+        )
         connected = GaugeMetricFamily(
             "accordant_connected", "Whether there is a connection to a peer.", labels=["peer"]
         )

@@ -1,15 +1,14 @@
-"""What a server of Raft begins with whose disk is gone, from the logs of the others.
+"""The initial state of a Raft server whose disk is lost, built from the logs of the others.
 
-The logs are those of a moment at which all others were down. So whatever they had counted of the
-lost server is forgotten, votes and acknowledgements among them, and nobody stands for election any
-more.
+The logs are taken while all other servers are down. So they have forgotten the votes and
+acknowledgements that they had counted of the lost server, and none is still a candidate.
 
-An entry that was committed is in the logs of a majority, and so in one at least of any majority of
-the others. Of these, the log for which all would vote has every such entry: that is the leader
-completeness which is proved of the spec. The new server has that log, as if its server had been
-elected and had sent it. Its term is new to all of them, and its vote there is its own: so it votes
-in no term in which the lost one may have voted. It need not begin at once: what the others commit
-without it is in the logs of a majority, as if it had been away.
+A committed entry is in the logs of a majority, and so in at least one log of any majority of the
+others. Among these, the log for which all would vote has every committed entry: that is leader
+completeness, which is proved of the spec. The new server gets that log, as if its owner had been
+elected and had sent it. Its term is new to all of them, and it has voted for itself in that term,
+so it votes in no term in which the lost server may have. It need not start at once: what the others
+commit without it is in the logs of a majority, as if it had been down.
 """
 
 from __future__ import annotations

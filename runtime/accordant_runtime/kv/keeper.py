@@ -10,7 +10,7 @@ from accordant_runtime.replicated import compaction
 from accordant_runtime.replicated.compaction import ENTRY_BYTES as ENTRY_BYTES
 
 
-class Keeper(compaction.Keeper[Machine]):
+class Keeper(compaction.Compactor[Machine]):
     """Takes the arguments of its base class, except `snapshots`."""
 
     def __init__(self, *arguments: Any, **named: Any) -> None:

@@ -1,9 +1,9 @@
-"""The state of the service as bytes: what the protocol keeps in the place of a long log.
+"""The format of the store's snapshots, called images here.
 
-An image has the keys, and all that decides what later entries of the log come to: the time, the
-numbers of changes, and which batches were applied. It is written in pieces while the machine goes
-on (`Keyspace.freeze`), and ends with a checksum. It says what it is and in which format, so that
-nothing else is ever taken for it.
+An image has the keys, and all that decides the results of later log entries: the time, the
+numbers of changes, and which batches were applied. It is written in pieces while the machine keeps
+running (`Keyspace.freeze`), and ends with a checksum. It says what it is and in which format, so
+that nothing else is ever taken for it.
 
     b"accordant kv image ", format, then pieces: length, MessagePack; the first is `_Head`, the
     others are `Part`s; then the CRC-32 of all that
@@ -77,7 +77,7 @@ def head_of(machine: Machine, frozen: Frozen) -> bytes:
 def write(machine: Machine) -> Iterator[bytes]:
     """Return the image of a machine as it is now as one value, in pieces.
 
-    The machine may go on between them, but has to live until the last: it keeps what it was.
+    The machine may change between them, but must exist until the last: it holds the old state.
     """
     frozen = machine.keys.freeze()
     return _pieces(head_of(machine, frozen), frozen)

@@ -1,11 +1,8 @@
-"""Hands the state to the protocol now and then, so that the log before it can go.
+"""Log compaction: periodically gives the protocol a snapshot, which replaces the log before it.
 
-When: `Options` says how much the log has to grow. The limit is drawn anew each time, a little
-above that, so that the nodes do not all stop for their disks at the same moment.
-
-An image shows the moment at which it began, which is between two entries.
-
-If the disk has no room, the log stays, and it is tried again when that has grown by a part more.
+`Options` says how much the log must grow first. Each time the threshold is drawn a little above
+that, so that the nodes do not all wait for their disks at once. A snapshot shows the state when it
+began, between two entries. If the disk is full, the log stays until it has grown further.
 """
 
 from __future__ import annotations
@@ -28,7 +25,7 @@ _LENT: Final = 3
 """So many times its limit the log may have while another node gets this one's state."""
 
 
-class Keeper(Generic[M]):
+class Compactor(Generic[M]):
     """Counts how much log there is since the last image, and makes the next one."""
 
     def __init__(

@@ -1,10 +1,8 @@
-"""Large states in files: written and read one by one, and got from other nodes.
+"""The files of large snapshots: written and read one by one, and fetched from other nodes.
 
-A file is named by the SHA-256 of what it has. So one that several images need is there once, and
-whoever has the image of another node needs only the files that are not there already.
-
-A node that sends its files to another one keeps them for a while (`LEASE`), though it may have a
-later state by then.
+A file is named by the SHA-256 of its content. So snapshots share files, and a node that receives a
+snapshot fetches only those that it lacks. A sender keeps its files for a while (`LEASE`), even if
+it has a later snapshot by then.
 """
 
 from __future__ import annotations

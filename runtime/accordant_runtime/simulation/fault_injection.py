@@ -1,6 +1,6 @@
 """What strikes simulated nodes by itself: crashes, partitions, and nodes that lie.
 
-What the network does to single messages is in `virtual.py`. All draws come from `chaos`, so that
+What the network does to single messages is in `world.py`. All draws come from `chaos`, so that
 faults of one kind do not change when those of another happen.
 """
 

@@ -1,7 +1,6 @@
-"""A number in a file of its own: as new as the last word of a process that was killed.
+"""A number in its own file, which survives a killed process but not a loss of power.
 
-It is written without a sync, which takes a microsecond. After a loss of power it may be older, so
-nothing may rest on its being new.
+It is written without a sync, in a microsecond, so nothing may depend on its being current.
 """
 
 from __future__ import annotations

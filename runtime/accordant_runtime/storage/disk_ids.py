@@ -1,15 +1,14 @@
-"""Which disk each node of the cluster has: what lets a lost one be noticed.
+"""The random identifier of each node's disk, by which a lost disk is detected.
 
-A directory has a name that was drawn when it was begun. Nodes tell it to each other when they
-connect, and each notes it of the others, on its disk and before anything else is said. A node whose
-directory was lost and begun anew has another name then. Whoever has met it before does not talk to
-it: it has forgotten what it promised.
+A data directory gets an identifier when it is created. Nodes exchange them when they connect, and
+store each other's durably before any other traffic. A node that lost its directory has forgotten
+its promises; it has a new identifier, so peers that knew the old one refuse it.
 
-Together these names are the identity of a cluster: two clusters may have the same node names, but
-have no disk in common.
+Together the identifiers are the identity of a cluster: two clusters may have the same node names,
+but have no disk in common.
 
-The notes lie in a file of their own. It is written when a disk is first heard of. A disk that an
-operator has rebuilt from the other nodes has a name of a later generation, which replaces the old.
+They are kept in a file of their own, which is written when a disk is first seen. A disk that an
+operator has rebuilt from the other nodes has a later generation, which replaces the old identifier.
 """
 
 from __future__ import annotations
@@ -40,7 +39,7 @@ class _Notes(msgspec.Struct, frozen=True):
     checksum: int
 
 
-class Acquaintances:
+class DiskIds:
     """The name of a node's own disk, `own`, and those of the others that it has met.
 
     Raises `StorageError` if the file in `directory` cannot be used. Where there is none, as in a
@@ -123,7 +122,7 @@ def rename_disks(directory: Path, copy: str) -> None:
     Directories that were copied together still know each other then, and none of them is taken for
     the one that it was copied from, which may have promised more meanwhile.
     """
-    known = Acquaintances(directory)
+    known = DiskIds(directory)
     others = {node: _renamed(disk, copy) for node, disk in known._others.items()}
     write_notes(directory, _renamed(known.own, copy), others)
 

@@ -1,13 +1,12 @@
-"""Rows that are void and still there, so that no commit has to delete very many.
+"""Deletes rows over several commits, so that no commit has to delete very many.
 
-A protocol may forget thousands of entries in one step: a log that is shortened. To delete 8,000
-rows of a log of 40 MB takes 0.1 s, and of one of 100 MB 0.3 s, in which the node would do nothing
-else. So the commit of the step only notes which rows are void, in one row of its own, and each
-commit deletes some of them: twice as many as it writes, or they would become ever more. When the
-last has gone, the note is empty.
+A protocol may drop thousands of entries in one step, as in log compaction. Deleting 8,000 rows
+blocks the node for 0.1 s in a log of 40 MB, and for 0.3 s in one of 100 MB. So that step's commit
+only lists the dead rows in a note, which is one row. Each commit then deletes some of them: twice
+as many as it writes, so that the backlog shrinks. When the last has gone, the note is empty.
 
-A row that the note names does not count, whatever it holds. What is written again to the same place
-has another row, whose number the note does not have.
+A row that the note lists is ignored, whatever it holds. A later write to the same key gets a new
+row, whose number is not in the note.
 """
 
 from __future__ import annotations
@@ -31,8 +30,8 @@ _decode = msgspec.msgpack.Decoder(list[int]).decode
 _NOTHING: Final = _encode([])
 
 
-class Voids:
-    """The numbers of the rows that are void; `note` is what the store has to keep of that.
+class PendingDeletions:
+    """The numbers of the dead rows; the store must keep `note` durably.
 
     `end` is beyond all numbers that it was made with.
     """
@@ -50,7 +49,7 @@ class Voids:
     def delete(self, gone: list[int], written: int) -> list[int]:
         """Return the rows that a commit is to delete; `note` may be another then.
 
-        `gone` are those that it makes void, `written` is how many it writes.
+        `gone` are those that it makes dead, `written` is how many it writes.
         """
         if not self._left and len(gone) <= _AT_ONCE:
             self.note = _NOTHING

@@ -56,7 +56,7 @@ from accordant_runtime.storage.copying import Copy, link_files, remove_copies
 from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import LOCK, DirectoryLock, StorageError, sync_data
 from accordant_runtime.storage.files import Place, ValueFiles
-from accordant_runtime.storage.lazy_deletion import Voids
+from accordant_runtime.storage.lazy_deletion import PendingDeletions
 from accordant_runtime.storage.values import StoredValueError, ValueCodec
 from accordant_runtime.storage.wal import DATABASE as DATABASE
 from accordant_runtime.storage.wal import KEPT as KEPT
@@ -210,7 +210,7 @@ class SqliteStore:
         self._values = ValueCodec(module, self.files)
         self.notes: dict[Any, Any] = {}
         self._known: dict[str, object] = {}
-        self._voids = Voids()
+        self._deletions = PendingDeletions()
         self._numbers = dict(_FIRST)  # of the row of each place
         self._checksums: dict[int, int] = {}  # by number, of the rows that are not void
         self._total = 0  # their sum
@@ -397,14 +397,14 @@ class SqliteStore:
                     f"{self.directory} is damaged: the checksum of {variable or 'a metadata row'} "
                     f"is wrong. {_ADVICE}"
                 )
-            if number in self._voids:
+            if number in self._deletions:
                 continue
             place: Place = variable, keys
             self._checksums[number] = checksum
             last = max(last, (written, total))
             if place == _VOIDS:
-                self._voids = Voids(value)
-                self._free = max(self._free, self._voids.end)
+                self._deletions = PendingDeletions(value)
+                self._free = max(self._free, self._deletions.end)
             elif place == _INCARNATION:
                 self.incarnation = int(value)
             if place in _FIRST:
@@ -456,10 +456,10 @@ class SqliteStore:
                 values[_INCARNATION] = _INCARNATION[1], b"%d" % incarnation
             if values or gone:
                 count = self.commits + 1
-                note = self._voids.note
-                gone = self._voids.delete(gone, len(values))
-                if self._voids.note != note:
-                    values[_VOIDS] = _VOIDS[1], self._voids.note
+                note = self._deletions.note
+                gone = self._deletions.delete(gone, len(values))
+                if self._deletions.note != note:
+                    values[_VOIDS] = _VOIDS[1], self._deletions.note
                 rows = self._written(values or {_NOTHING: (_NOTHING[1], b"")}, count)
                 if self._copy is not None and self._copy.is_open:
                     self._copy.keep([*gone, *(row[0] for row in rows)])

@@ -1,9 +1,8 @@
-"""Large messages in pieces, so that small ones need not wait behind them.
+"""Large messages in fragments, so that small ones need not wait behind them.
 
-A message that is larger than a frame may be goes as several: a beginning, which says the kind of
-the message and how many bytes its body has, and then pieces, each of its own kind. Their contents,
-one after the other, are the body. Any other frames may lie between them, but no other beginning:
-one message at a time is under way on a connection. Nothing here knows of sockets.
+A message that exceeds the frame limit is sent as a beginning, with the message's kind and the size
+of its body, and then pieces, whose contents make up the body. Other frames may come between them,
+but no other beginning: a connection has one large message in transit at a time. This does no I/O.
 """
 
 from __future__ import annotations

@@ -30,7 +30,7 @@ from accordant_runtime.types import (
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT, Large
 from accordant_runtime.wire.frames import DEFAULT_LIMIT, FIRST_MESSAGE, KIND_SIZE, FrameError, frame
 from accordant_runtime.wire.number_limits import decoders
-from accordant_runtime.wire.sender_checks import Hearing
+from accordant_runtime.wire.sender_checks import SenderCheck
 from accordant_runtime.wire.value_count import MOST_LIST_VALUES, MOST_VALUES, has_more
 from accordant_runtime.wire.values import (
     Convert,
@@ -87,11 +87,11 @@ class MessageCodec:
             self._decoders[kind] = _decoder(shape, nodes)
             long = any(isinstance(part, ListShape | MapShape) for part in inside(shape))
             self._most[kind] = MOST_LIST_VALUES if long else MOST_VALUES
-        self._hearing: Hearing | None = None
+        self._senders: SenderCheck | None = None
         self._heard: Mapping[NodeId, frozenset[int]] = {}
         if own is not None and isinstance(nodes, Mapping):
-            self._hearing = Hearing(module, nodes, own)
-            self._heard = self._hearing.kinds
+            self._senders = SenderCheck(module, nodes, own)
+            self._heard = self._senders.kinds
 
     def encode(self, message: Message) -> bytes | Large:
         """Return the frame of a message, or what is to be cut into several.
@@ -129,8 +129,8 @@ class MessageCodec:
         `RoleError` if it is one that the role of `sender` never sends here, and `AheadError` if it
         has a number that is too high as yet.
         """
-        if sender is not None and self._hearing is not None and kind not in self._heard[sender]:
-            raise self._hearing.refusal(sender, kind)
+        if sender is not None and self._senders is not None and kind not in self._heard[sender]:
+            raise self._senders.refusal(sender, kind)
         decode = self._decoders.get(kind)
         if decode is None:
             raise FrameError(f"a frame of the unknown kind {kind}")

@@ -1,17 +1,14 @@
-"""How high a number may be that comes from outside.
+"""The limit on counters and ordered values that arrive from outside.
 
-Ordered types have no greatest value, and protocols count on it: who needs a higher ballot makes
-one. On the wire numbers have 64 bits. Were all of them taken, one faulty node could send the
-highest, and no honest one could go on from there, ever. A bound alone would not help: it would be
-the highest.
+Ordered types have no greatest value, and protocols rely on that to make a higher ballot. On the
+wire numbers have 64 bits. With any fixed limit, one faulty node could send the greatest number, and
+no honest node could ever exceed it.
 
-So the bound rises with time, and faster than anybody counts: by 2^24 a second, from 2^63 - 1 at the
-beginning of 2026, until it has reached what 64 bits hold in 17,000 years. Whatever a faulty node
-sends, there is always room above what others have taken. A message whose numbers are ahead of their
-time is as good as lost, which every protocol can bear; it is no reason to give up the connection,
-for the clock of its sender may be ahead.
+So the limit rises with time, faster than any node counts: by 2^24 per second, from 2^63 - 1 at the
+start of 2026, until it fills 64 bits in 17,000 years. A message above the current limit is treated
+as lost, which every protocol tolerates. The connection stays, since the sender's clock may be fast.
 
-Numbers that are within 63 bits cost nothing: only what the first decoder refuses is looked at.
+Numbers within 63 bits cost nothing: only what the first decoder refuses is examined.
 """
 
 from __future__ import annotations

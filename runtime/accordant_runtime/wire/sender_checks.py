@@ -1,9 +1,8 @@
-"""What a node can be told by whom.
+"""Which messages a node accepts from which peer.
 
-A proof covers what the nodes of each role can send, those that are faulty among them: so much, and
-no more. A node that sends what its role never does would be believed by handlers that nobody wrote
-for it, and its certificate says only who it is. So each peer is heard only in what its role has to
-say to the role of this node.
+A proof covers what the nodes of each role can send, faulty ones included, and no more. A
+certificate proves only who a peer is, so a message that its role never sends would reach handlers
+that were not written for it. A peer may therefore send only what its role sends to this node's.
 """
 
 from __future__ import annotations
@@ -21,8 +20,8 @@ class RoleError(FrameError):
     reason = "role"
 
 
-class Hearing:
-    """Who can say what to the node `own`; `roles` has the role of each node of the cluster.
+class SenderCheck:
+    """What each peer may send to the node `own`; `roles` has the role of each node of the cluster.
 
     `kinds` has, by peer, the kinds of frames that are messages which it can send.
     """

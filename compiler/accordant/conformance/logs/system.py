@@ -26,7 +26,7 @@ class System:
     """The mutable state of the nodes and the network, and everything that a search reads.
 
     `order` has the lines that an execution can reach, and `lines` has them by node. `blocked` is a
-    receive that none can reach; see `causal_order`. `cut` nodes may go on after their last line.
+    receive that none can reach; see `causal_order`. `cut` nodes may continue after their last line.
     """
 
     def __init__(

@@ -37,8 +37,8 @@ _SEARCH_WHILE_SHRINKING: Final = 500
 class Played:
     """One run: the steps that were taken, with their answers, and its first violation.
 
-    If `undecided`, the search for an explanation of the last step ran out. `timeouts` is as in a
-    `Run`, and empty for a schedule.
+    If `undecided`, the search for an explanation of the last step hit its limit. `timeouts` is as
+    in a `Run`, and empty for a schedule.
     """
 
     schedule: Schedule

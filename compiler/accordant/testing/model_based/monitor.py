@@ -99,10 +99,10 @@ class PlayedMonitor(Monitor):
     """The observer of runs of `cast.module`; it also takes the steps of the played nodes.
 
     `application` answers their questions, with `random`; `answers` has these for each of their
-    steps in the run. If `undecided`, the violation is a step for which the search ran out. Over all
-    runs, `handled` counts by role the played steps that ran a handler, and `branches` has their
-    coverage. `unobserved` says which timeouts were left to private timers in vain. `visible` has
-    the nodes that have sent or output anything.
+    steps in the run. If `undecided`, the violation is a step for which the search hit its limit.
+    Over all runs, `handled` counts by role the played steps that ran a handler, and `branches` has
+    their coverage. `unobserved` says which timeouts were left to private timers in vain. `visible`
+    has the nodes that have sent or output anything.
     """
 
     def __init__(
