@@ -29,7 +29,7 @@ class MessageFaultHost(Host):
         super().__init__(*arguments, **named)
         self._share = 0.0
         self._delay = 0.0
-        self._random = Random()
+        self._fault_random = Random()
         self._once = kinds(self.module, lambda link: link.once)
         self._next_fault: asyncio.TimerHandle | None = None
 
@@ -47,16 +47,16 @@ class MessageFaultHost(Host):
         if self._links is None or not self._share or not self._running:
             return
         for channel in self._links.channels.values():
-            drawn, connection = self._random.random(), channel.peer.connection
+            drawn, connection = self._fault_random.random(), channel.peer.connection
             if drawn < self._share * _BREAKS and connection is not None:
                 connection.abort()
             elif drawn < self._share:
-                channel.incoming.delay(self._delay * self._random.random())
+                channel.incoming.delay(self._delay * self._fault_random.random())
         self._next_fault = self._loop.call_later(max(self._delay, 0.05), self._disturb_links)
 
     def message(self, peer: NodeId, kind: int, body: Body) -> None:
         """Take a message, or not yet."""
-        if not self._share or (drawn := self._random.random()) >= self._share:
+        if not self._share or (drawn := self._fault_random.random()) >= self._share:
             super().message(peer, kind, body)
             return
         fault = drawn / self._share
@@ -64,5 +64,5 @@ class MessageFaultHost(Host):
             return
         if fault < 0.5 and kind not in self._once:
             super().message(peer, kind, body)
-        late = self._delay * self._random.random()
+        late = self._delay * self._fault_random.random()
         self._loop.call_later(late, super().message, peer, kind, body)
