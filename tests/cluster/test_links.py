@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from accordant.conformance.trace import Conforms, Deviates
 from accordant.pytest_plugin.fixtures import Runner
-from accordant_runtime.checking.trace import Conforms, Deviates
+from accordant.testing.torture import TortureOptions, judge_trace, torture_randomly
 from accordant_runtime.cluster import Cluster
 from accordant_runtime.cluster.clients import LoadOptions
-from accordant_runtime.cluster.torture import TortureOptions, judge_trace, torture_randomly
 from accordant_runtime.load import load
 
 from tests.command.running import run
@@ -101,7 +101,7 @@ def test_a_fifo_protocol_conforms_under_torture(tmp_path: Path) -> None:
 @pytest.mark.parametrize("fifo", [True, False])
 def test_torture_tells_fifo_links_from_default_ones(tmp_path: Path, fifo: bool) -> None:
     path = module_path(TICKETS, () if fifo else [('("fifo", False)', '("any", False)')])
-    faults = TortureOptions().faults if fifo else ("weather",)
+    faults = TortureOptions().faults if fifo else ("messages",)
     options = TortureOptions(
         seconds=12, interval=0.3, length=0.3, faults=faults, load=LoadOptions(rate=50)
     )

@@ -22,7 +22,8 @@ from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.contract import Module, NodeId, clock_drift, pausing, stopping
-from accordant_runtime.roster import open_roles, reconfigurable
+from accordant_runtime.raft_state import reconfigurable
+from accordant_runtime.roster import open_roles
 
 FAULTS: Final = (
     *("kill", "kill all", "pause", "partition", "clog", "disk", "clock", "weather"),
@@ -37,6 +38,11 @@ _MOST_JOINS: Final = 12
 _CHANGE_SECONDS: Final = 120.0
 _DAY: Final = 86_400.0
 _DIE_SECONDS: Final = 10.0
+
+
+def fault_named(name: str) -> str:
+    """Return the member of `FAULTS` that a name stands for: `messages` is reported as `weather`."""
+    return "weather" if name == "messages" else name
 
 
 def possible_faults(module: Module) -> tuple[str, ...]:
@@ -347,7 +353,7 @@ class Nemesis:
         """Let messages be lost, come twice, and overtake each other."""
         for node in nodes:
             share, delay = random.uniform(0.05, 0.5), random.uniform(0.01, 0.3)
-            await self._cluster.set_weather(node, share, delay)
+            await self._cluster.set_message_faults(node, share, delay)
         await self._wait(random, self._length)
         for node in nodes:
-            await self._cluster.set_weather(node, 0.0, 0.0)
+            await self._cluster.set_message_faults(node, 0.0, 0.0)

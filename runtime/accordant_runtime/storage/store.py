@@ -1,6 +1,6 @@
 """The store of a node: its durable state, one row per variable, map entry or set element.
 
-An entry that is as it was at first has no row, or will soon have none (`storage/voids.py`):
+An entry that is as it was at first has no row, or will soon have none (`storage/lazy_deletion.py`):
 what a node has forgotten is gone from the disk too.
 
 SQLite keeps it, in WAL mode with `synchronous=FULL`: a commit has returned only after its bytes
@@ -31,7 +31,7 @@ commit has only references to write, and takes no longer than any other.
 
 A write that fails is never tried again: after a failed sync nobody knows what is on the disk. The
 store is done for then, and so is the node. The next process may read what that one wrote and never
-synced, so opening a store first makes its whole directory durable (`storage/log.py`).
+synced, so opening a store first makes its whole directory durable (`storage/wal.py`).
 """
 
 from __future__ import annotations
@@ -53,13 +53,15 @@ from accordant_common.files import sync_directory
 
 from accordant_runtime.contract import Module, Write, legacy_hash
 from accordant_runtime.storage.copying import Copy, link_files, remove_copies
-from accordant_runtime.storage.count import CountFile, read_count
+from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import LOCK, DirectoryLock, StorageError, sync_data
 from accordant_runtime.storage.files import Place, ValueFiles
-from accordant_runtime.storage.log import DATABASE as DATABASE
-from accordant_runtime.storage.log import KEPT as KEPT
-from accordant_runtime.storage.log import LOG as LOG
-from accordant_runtime.storage.log import (
+from accordant_runtime.storage.lazy_deletion import PendingDeletions
+from accordant_runtime.storage.values import StoredValueError, ValueCodec
+from accordant_runtime.storage.wal import DATABASE as DATABASE
+from accordant_runtime.storage.wal import KEPT as KEPT
+from accordant_runtime.storage.wal import LOG as LOG
+from accordant_runtime.storage.wal import (
     ROOM,
     file_size,
     keep_room,
@@ -68,8 +70,6 @@ from accordant_runtime.storage.log import (
     make_room,
     settle_log,
 )
-from accordant_runtime.storage.values import StoredValueError, ValueCodec
-from accordant_runtime.storage.voids import Voids
 from accordant_runtime.versions import other_versions, upgrade_from
 
 FORMAT: Final = 3
@@ -210,7 +210,7 @@ class SqliteStore:
         self._values = ValueCodec(module, self.files)
         self.notes: dict[Any, Any] = {}
         self._known: dict[str, object] = {}
-        self._voids = Voids()
+        self._deletions = PendingDeletions()
         self._numbers = dict(_FIRST)  # of the row of each place
         self._checksums: dict[int, int] = {}  # by number, of the rows that are not void
         self._total = 0  # their sum
@@ -397,14 +397,14 @@ class SqliteStore:
                     f"{self.directory} is damaged: the checksum of {variable or 'a metadata row'} "
                     f"is wrong. {_ADVICE}"
                 )
-            if number in self._voids:
+            if number in self._deletions:
                 continue
             place: Place = variable, keys
             self._checksums[number] = checksum
             last = max(last, (written, total))
             if place == _VOIDS:
-                self._voids = Voids(value)
-                self._free = max(self._free, self._voids.end)
+                self._deletions = PendingDeletions(value)
+                self._free = max(self._free, self._deletions.end)
             elif place == _INCARNATION:
                 self.incarnation = int(value)
             if place in _FIRST:
@@ -456,10 +456,10 @@ class SqliteStore:
                 values[_INCARNATION] = _INCARNATION[1], b"%d" % incarnation
             if values or gone:
                 count = self.commits + 1
-                note = self._voids.note
-                gone = self._voids.delete(gone, len(values))
-                if self._voids.note != note:
-                    values[_VOIDS] = _VOIDS[1], self._voids.note
+                note = self._deletions.note
+                gone = self._deletions.delete(gone, len(values))
+                if self._deletions.note != note:
+                    values[_VOIDS] = _VOIDS[1], self._deletions.note
                 rows = self._written(values or {_NOTHING: (_NOTHING[1], b"")}, count)
                 if self._copy is not None and self._copy.is_open:
                     self._copy.keep([*gone, *(row[0] for row in rows)])
