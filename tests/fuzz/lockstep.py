@@ -9,6 +9,7 @@ from fractions import Fraction
 from itertools import count, islice
 from typing import Any
 
+from accordant.api.interpreted_traces import Reader
 from accordant.finite.evaluate import evaluate
 from accordant.finite.structure import Row, Structure
 from accordant.finite.successors import enabled
@@ -47,6 +48,7 @@ class Lockstep:
     def compare(self, trace: Trace, false: Sequence[Set[str]]) -> None:
         """`false` has the properties that the evaluator finds false in each state."""
         self.start = start = trace.states[0]
+        self.reader = Reader(self.machine, self.model, trace)
         state = self.machine.initial(self._instance())
         if not self._agrees(state, start):
             raise Disagreement(f"the initial states differ: {state.variables}")
@@ -116,8 +118,11 @@ class Lockstep:
             if number >= choices:
                 return
 
-            def choose(_: str, __: object, options: Sequence[Any], number: int = number) -> Any:
+            def choose(word: str, type_: Any, options: Sequence[Any], number: int = number) -> Any:
                 nonlocal choices
+                # The model's own choice comes first: another can differ only in what it sends.
+                taken = self.reader.choices(step, word, type_)
+                options = sorted(options, key=lambda option: option not in taken)
                 choices = len(options)
                 return options[number]
 
