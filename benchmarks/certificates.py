@@ -45,8 +45,9 @@ def measure(spec: str, timeout: float, folder: str) -> Counter[str]:
         f"check-proof {checking / proving:.2f}   {checker['confirmed']}/{checker['obligations']}",
         flush=True,
     )
-    counts = {name: checker[name] for name in ("confirmed", "obligations")}
-    return Counter(counts, specs=1, proving=round(1000 * proving), checking=round(1000 * checking))
+    counts: dict[str, int] = {name: checker[name] for name in ("confirmed", "obligations")}
+    counts |= {"specs": 1, "proving": round(1000 * proving), "checking": round(1000 * checking)}
+    return Counter(counts)
 
 
 def main() -> None:
