@@ -25,12 +25,12 @@ from pathlib import Path
 from statistics import fmean, geometric_mean
 from tempfile import TemporaryDirectory
 
-from accordant.api.inferred import extended
 from accordant.diagnostics import Source
 from accordant.frontend import Compiled, compile_source
 from accordant.inference.find import Found
 from accordant.model.term import And, Iff, Implies, Or, Quantified, Term
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.lemmas import extended
 from accordant.syntax import load
 
 from benchmarks.checking import ROOT, source_tree

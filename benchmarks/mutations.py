@@ -42,11 +42,11 @@ from accordant.finite.integers import has_integers
 from accordant.lower.protocol import lower
 from accordant.model.system import Model
 from accordant.modelcheck.search import Search
-from accordant.prove.facts import prove_facts
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.prove.facts import prove_facts, usable
 from accordant.prove.obligations import obligations
 from accordant.prove.relational import relationalise
 from accordant.prove.solve import NOT_ASKED, solve
-from accordant.prove.verify import VerifyOptions, usable, verify
 from accordant.syntax import load, parse
 from accordant.syntax import tree as syntax
 from accordant.verdict import Obligation, Proved, Reachable, Report

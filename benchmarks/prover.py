@@ -20,11 +20,10 @@ from accordant.diagnostics import SpecError
 from accordant.diagnostics.render import render
 from accordant.frontend import compile_file
 from accordant.model.system import Model
-from accordant.prove.facts import prove_facts
+from accordant.prove.facts import prove_facts, usable
 from accordant.prove.obligations import obligations
 from accordant.prove.relational import relationalise
 from accordant.prove.solve import Answer, solve
-from accordant.prove.verify import usable
 from accordant.verdict import Proved
 
 HEAD = f"{'spec':<24} {'seed':>4} {'given':>6} {'open':>5} {'all':>8} {'slowest':>8}  which"

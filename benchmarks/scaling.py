@@ -14,8 +14,8 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.model.system import Model
 from accordant.model.term import Term, children
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
-from accordant.prove.verify import VerifyOptions, verify
 
 _STATEMENTS = {
     "max": "if c{i} > x: x := c{i}",

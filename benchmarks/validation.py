@@ -18,12 +18,12 @@ from pathlib import Path
 from typing import TypeVar
 
 from accordant import library
-from accordant.api.calls import calling
-from accordant.api.proof import prove
-from accordant.api.validation import validated
 from accordant.api.verdicts import Settings
 from accordant.emit import emit
 from accordant.frontend import compile_file
+from accordant.pipeline.calls import calling
+from accordant.pipeline.proof import prove
+from accordant.pipeline.validator_run import validated
 
 _Result = TypeVar("_Result")
 _SECONDS = 3600.0

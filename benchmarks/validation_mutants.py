@@ -31,8 +31,8 @@ from unittest.mock import patch
 
 import accordant
 from accordant import library
-from accordant.api import unread_parts
 from accordant.frontend import Compiled, compile_file
+from accordant.pipeline import unread_parts
 from accordant.translation import validator
 from accordant.translation.events import WRAPPERS, Event, Vocabulary
 from accordant.translation.logic import Term

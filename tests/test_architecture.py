@@ -167,7 +167,7 @@ def reachable(package: str) -> set[str]:
     ("package", "others"),
     [
         ("proofcheck", ("prove", "inference", "cache", "certify")),
-        ("api.check_proof", ("prove", "inference", "certify")),
+        ("pipeline.check_proof", ("prove", "inference", "certify")),
     ],
 )
 def test_the_proof_checker_shares_no_code_with_the_prover(

@@ -79,7 +79,7 @@ import asyncio, importlib, pkgutil, sys, time
 sys.modules.update(dict.fromkeys(["fcntl", "resource", "termios", "pwd", "grp", "uvloop"]))
 for name in [name for name in dir(time) if name.lower().startswith("clock_")]:
     delattr(time, name)
-for package in ("accordant.api", "accordant.command"):
+for package in ("accordant.api", "accordant.pipeline", "accordant.command"):
     for found in pkgutil.iter_modules(importlib.import_module(package).__path__):
         try:
             importlib.import_module(f"{package}.{found.name}")

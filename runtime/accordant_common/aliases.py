@@ -57,10 +57,11 @@ _MOVES = {
     ("accordant.syntax", "accordant.syntax"): "mend=recovery",
     ("accordant.editor", "accordant.editor"): "glance=incremental",
     ("accordant.command", "accordant"): "front=frontend mistakes=errors interrupts limits=frontend",
-    ("accordant.command", "accordant.api"): (
-        "found=inferred delays contradictions others=alternatives recall=result_cache schedules "
-        "searched=model_search executions overwriting write=spec_file modules "
-        "replaying=replay members"
+    ("accordant.command", "accordant.api"): "recall=result_cache",
+    ("accordant.command", "accordant.pipeline"): (
+        "found=lemmas delays contradictions=delay_conflicts others=alternatives schedules "
+        "searched=model_search executions=saved_executions overwriting write=spec_file modules "
+        "replaying=replay members=constants"
     ),
     ("accordant.command", "accordant.pytest_plugin"): (
         "fixtures bodies=runners collected=collection"
@@ -113,7 +114,7 @@ class _FormerPackage(ModuleType):
     def __call__(self, *arguments: object, **options: object) -> object:
         """Importing `accordant.infer` or `accordant.explore` must not hide those functions."""
         parent, _, name = self.__name__.rpartition(".")
-        present = import_module(f"{parent}.api.{name}")
+        present = import_module(f"{parent}.pipeline.{name}")
         return getattr(present, name)(*arguments, **options)
 
 

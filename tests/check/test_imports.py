@@ -7,7 +7,6 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.api.inferred import extended
 from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.editor import names, verification
 from accordant.editor.analysis import analyse
@@ -18,6 +17,7 @@ from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
+from accordant.pipeline.lemmas import extended
 from lsprotocol import types
 
 from tests.compiling import compile_text

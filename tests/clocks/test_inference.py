@@ -1,13 +1,13 @@
 """Inference of invariants about time."""
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.inference.find import Options, find
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.numeric.windows import Use, windows
 from accordant.inference.printing.formulas import Phrases, Unsayable
 from accordant.model.term import Quantified, Sort, Var, at_most
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.lemmas import extended
 
 from tests.clocks.variants import NAMES, variant
 from tests.compiling import ROOT, compile_text

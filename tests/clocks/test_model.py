@@ -3,7 +3,7 @@
 import pytest
 from accordant.model.system import Ticked
 from accordant.model.validate import validate
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.verdict import Refuted
 
 from tests.clocks.variants import NAMES, variant

@@ -8,7 +8,7 @@ from accordant.modelcheck.bmc.phases import Phases
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.replay import is_initial, violations
 from accordant.modelcheck.search import Search
-from accordant.prove.verify import verify
+from accordant.pipeline.claims import verify
 
 from tests.clocks.variants import FOLDER, variant
 from tests.compiling import model_of

@@ -8,8 +8,8 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from accordant.api.modules import module_of
 from accordant.frontend import Compiled, compile_file
+from accordant.pipeline.modules import module_of
 from accordant_runtime.checking.trace import Conforms, Deviates
 from accordant_runtime.cluster.clients import LoadOptions
 from accordant_runtime.cluster.torture import (

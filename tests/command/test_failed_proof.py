@@ -9,11 +9,12 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.api import inferred, proof
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline import lemmas as inferred
+from accordant.pipeline import proof
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.report.text.verify import text_report
 from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace
@@ -85,7 +86,7 @@ def give_up(monkeypatch, reason, lemmas=(LEMMA,)):
         return Found(lemmas, False, reason, result.obligation.name, step)
 
     monkeypatch.setattr("accordant.inference.portfolio.find_with_rivals", find)
-    monkeypatch.setattr("accordant.api.infer.find_with_rivals", find, raising=False)
+    monkeypatch.setattr("accordant.pipeline.infer.find_with_rivals", find, raising=False)
 
 
 def test_written_invariants_that_are_not_inductive():
@@ -243,8 +244,8 @@ FIVE = "protocol Five\nrequest Go\nrole Node never crashes:\n    a: bool\n    b:
 @pytest.mark.parametrize(("seconds", "refuted"), [(1000.0, 5), (0.0, 1)])
 def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seconds, refuted):
     """As in a large spec, the first look for counterexamples is too short."""
-    monkeypatch.setattr("accordant.prove.verify._FIRST_LOOK", 0.0)
-    monkeypatch.setattr("accordant.prove.verify._AFTER_FAILURE", seconds)
+    monkeypatch.setattr("accordant.pipeline.claims._FIRST_LOOK", 0.0)
+    monkeypatch.setattr("accordant.pipeline.claims._AFTER_FAILURE", seconds)
     report = failed(FIVE)
     assert sum(isinstance(r.verdict, Refuted) for r in report.obligations) == refuted
     assert {result.status for result in report.properties} == {"unknown"}

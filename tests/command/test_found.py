@@ -5,13 +5,13 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from accordant.api.inferred import keep, remembered, verify_with_found
 from accordant.cache import Cache
 from accordant.deadline import OutOfTime
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
 from accordant.inference.search.loop import Search
-from accordant.prove.verify import VerifyOptions
+from accordant.pipeline.claims import VerifyOptions
+from accordant.pipeline.lemmas import keep, remembered, verify_with_found
 from accordant.verdict import Proved
 
 from tests.command.running import run

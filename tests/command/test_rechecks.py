@@ -10,10 +10,11 @@ from pathlib import Path
 import accordant
 import pytest
 import z3
-from accordant.api import proof, rechecks
-from accordant.api.interpreted import Interpreted
-from accordant.api.upgrade_plan import Plan
 from accordant.frontend import compile_file
+from accordant.pipeline import independent_checks as rechecks
+from accordant.pipeline import proof
+from accordant.pipeline.interpreted import Interpreted
+from accordant.pipeline.upgrade_plan import Plan
 from accordant.proofcheck import solvers
 from accordant.proofcheck.certificate import Refused
 

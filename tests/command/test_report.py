@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant.api import inferred as found
-from accordant.api import proof
 from accordant.model.system import Model
+from accordant.pipeline import lemmas as found
+from accordant.pipeline import proof
 from accordant.report.html.document import ABSENT
 from accordant.report.html.traces import torture_part
 from accordant.verdict import Report, Result

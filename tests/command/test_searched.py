@@ -7,10 +7,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from accordant.api.model_search import missed, shortened
 from accordant.diagnostics import Source
 from accordant.emit.module import emit
 from accordant.frontend import Compiled, compile_source
+from accordant.pipeline.model_search import missed, shortened
 from accordant_runtime.checking import Violation
 from accordant_runtime.contract import Module
 from accordant_runtime.load import load

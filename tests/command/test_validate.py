@@ -9,10 +9,10 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.api import build as building
-from accordant.api import unread_parts
-from accordant.api.module_source import read_module
 from accordant.frontend import compile_file
+from accordant.pipeline import build as building
+from accordant.pipeline import unread_parts
+from accordant.pipeline.module_source import read_module
 from accordant.translation import validator
 from accordant.translation.result import Check, Validation
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from accordant.api.modules import module_of
-from accordant.api.schedules import schedule_of
 from accordant.emit import emit
 from accordant.model.term import Sort
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.modules import module_of
+from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.checking import Monitor
 from accordant_runtime.schedule import dumps, loads

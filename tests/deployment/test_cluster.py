@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant.api.stored_state import StoredStateCheck
 from accordant.command.main import main
+from accordant.pipeline.stored_state import StoredStateCheck
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions

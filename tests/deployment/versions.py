@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, Final, Literal
 
-from accordant.api.versions import previous
 from accordant.emit import emit
 from accordant.frontend import compile_file
+from accordant.pipeline.upgrade_records import previous
 from accordant_runtime.load import load
 
 HERE: Final = Path(__file__).parent

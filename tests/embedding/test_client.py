@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from accordant.api.versions import previous
 from accordant.emit import emit
+from accordant.pipeline.upgrade_records import previous
 from accordant_runtime import (
     AccessDenied,
     ClientError,

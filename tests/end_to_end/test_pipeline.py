@@ -13,10 +13,10 @@ from random import Random
 
 import pytest
 from accordant.cache import Cache
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
-from accordant.prove.facts import prove_facts
+from accordant.prove.facts import prove_facts, usable
 from accordant.prove.prover import Prover, Theory
-from accordant.prove.verify import VerifyOptions, usable, verify
 from accordant.verdict import Obligation
 
 from tests.end_to_end.compiling import build

@@ -10,7 +10,6 @@ from itertools import islice
 from random import Random
 
 import pytest
-from accordant.api.schedules import schedule_of
 from accordant.finite.evaluate import evaluate
 from accordant.finite.successors import machine
 from accordant.model.substitute import bound_variables
@@ -18,7 +17,8 @@ from accordant.model.system import Model, Property
 from accordant.model.term import BOOL
 from accordant.modelcheck.replay import is_initial
 from accordant.modelcheck.replay import replay as take_again
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable, Refuted, Report
 from accordant_runtime.checking import Monitor
 from accordant_runtime.simulation.replay import replay as run

@@ -6,8 +6,8 @@ import re
 from pathlib import Path
 
 import pytest
-from accordant.api.schedules import schedule_of
 from accordant.modelcheck.scenarios.search import decide
+from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.checking import Monitor
 from accordant_runtime.schedule import dumps, loads

@@ -11,13 +11,13 @@ from typing import Any
 
 import accordant
 import pytest
-from accordant.api import inferred as found
 from accordant.deadline import limited
 from accordant.inference.find import Found
 from accordant.modelcheck.background import Beside, Question, answers
 from accordant.modelcheck.replay import broken_properties
 from accordant.modelcheck.search import Search, search_scopes
-from accordant.prove.verify import VerifyOptions
+from accordant.pipeline import lemmas as found
+from accordant.pipeline.claims import VerifyOptions
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import compile_spec, compile_text

@@ -21,7 +21,7 @@ from accordant.modelcheck.needs import (
 )
 from accordant.modelcheck.scope import uniform_scopes, with_parameters
 from accordant.modelcheck.search import Search
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec, model_of

@@ -10,7 +10,7 @@ from accordant.finite.evaluate import carrier, evaluate, table_rows
 from accordant.finite.slicing import slice_of
 from accordant.finite.successors import apply
 from accordant.model.term import BOOL
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.report.text.relevant import relevant
 from accordant.verdict import Refuted
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from accordant.api.schedules import schedule_of
 from accordant.cache import Cache
 from accordant.model.system import Model
 from accordant.modelcheck.search import Search, SearchOptions
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import PropertyResult, Reachable
 from accordant_runtime.checking import Monitor
 from accordant_runtime.schedule import dumps, loads

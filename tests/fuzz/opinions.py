@@ -11,7 +11,6 @@ from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from accordant.api.interpreted import spec_of
 from accordant.cache import Cache
 from accordant.certify.drafts import of_induction
 from accordant.certify.evidence import Finder
@@ -22,6 +21,7 @@ from accordant.interpreter import Machine, search
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Undecided
 from accordant.model.system import Requested
+from accordant.pipeline.interpreted import spec_of
 from accordant.proofcheck import certificate
 from accordant.proofcheck.certificate import Evidence
 from accordant.proofcheck.check import Options, Status, Task, Verdict, check

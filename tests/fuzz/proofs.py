@@ -14,16 +14,16 @@ from typing import Any
 from unittest.mock import patch
 
 import z3
-from accordant.api.upgrade_proof import Attempt, _Proof
 from accordant.cache import Cache
 from accordant.model.system import Model
+from accordant.pipeline.claims import VerifyOptions, _settled, _Verification
+from accordant.pipeline.upgrade_proof import Attempt, _Proof
 from accordant.prove.direct_attempts import DirectProver
 from accordant.prove.hints import HintedProver
 from accordant.prove.houdini import Houdini
 from accordant.prove.obligations import Obligations, Task
 from accordant.prove.prover import Effort, Finding, Prover
 from accordant.prove.solve import Answer, solve
-from accordant.prove.verify import VerifyOptions, _settled, _Verification
 from accordant.upgrade import Composed
 from accordant.verdict import Obligation, ObligationResult
 

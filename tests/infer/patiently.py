@@ -10,7 +10,7 @@ import time
 from unittest.mock import patch
 
 from accordant.inference.find import Options, find
-from accordant.prove.verify import VerifyOptions
+from accordant.pipeline.claims import VerifyOptions
 
 SLOWER = 5
 

@@ -1,7 +1,6 @@
 """Inference for replicated sets and registers, whose lemmas are clauses about tagged rows."""
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
@@ -12,7 +11,8 @@ from accordant.inference.numeric.walks import Walks
 from accordant.inference.printing.declare import declarations
 from accordant.inference.sampling import sizes
 from accordant.model.sorts import SetSort
-from accordant.prove.verify import verify
+from accordant.pipeline.claims import verify
+from accordant.pipeline.lemmas import extended
 
 from benchmarks.infer import bare
 from tests.compiling import ROOT

@@ -5,13 +5,13 @@ from __future__ import annotations
 from math import inf
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.declaration import Declaration
 from accordant.inference.printing.declare import declarations, folded
 from accordant.inference.printing.grouping import meanings
 from accordant.model.forms import members
 from accordant.model.term import conjunction, negation
+from accordant.pipeline.lemmas import extended
 from accordant.prove.blocking import FrugalChase
 from accordant.prove.instantiation import Chase
 from accordant.prove.obligations import normal_form

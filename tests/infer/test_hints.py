@@ -3,13 +3,13 @@
 from dataclasses import replace
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.cache import Cache
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.declaration import Declaration, text_of
+from accordant.pipeline.claims import verify
+from accordant.pipeline.lemmas import extended
 from accordant.prove.prover import Prover
-from accordant.prove.verify import verify
 from accordant.verdict import Proved
 
 from tests.compiling import compile_spec

@@ -5,7 +5,6 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
 from accordant.finite.structure import Structure
@@ -25,7 +24,8 @@ from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.grouping import meanings
 from accordant.model.term import INT, Apply, Arithmetic, Sort, Sum, Symbol, Var, conjunction
 from accordant.model.validate import validate
-from accordant.prove.verify import verify
+from accordant.pipeline.claims import verify
+from accordant.pipeline.lemmas import extended
 
 from tests.compiling import ROOT
 from tests.end_to_end.declarations import WITH_INTEGERS

@@ -3,7 +3,6 @@
 from functools import cache
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
 from accordant.finite.evaluate import evaluate
@@ -19,7 +18,8 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.table import library
 from accordant.inference.search.cti_solver import Steps
 from accordant.inference.search.sparse import SparseTransition, wide_messages
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.lemmas import extended
 from accordant.verdict import Obligation
 
 from benchmarks.infer import bare

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from accordant.api.inferred import extended
-from accordant.prove.verify import verify
+from accordant.pipeline.claims import verify
+from accordant.pipeline.lemmas import extended
 
 from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec

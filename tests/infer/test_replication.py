@@ -7,7 +7,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.declaration import text_of
@@ -15,7 +14,8 @@ from accordant.inference.printing.formulas import Phrases
 from accordant.inference.replication.shape import epochs, logs, shape_of
 from accordant.inference.replication.walks import Executions
 from accordant.inference.sampling import sizes
-from accordant.prove.verify import verify
+from accordant.pipeline.claims import verify
+from accordant.pipeline.lemmas import extended
 
 from benchmarks.proofless import without_proof
 from tests.infer.patiently import CHECK, infer

@@ -4,7 +4,6 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.diagnostics import Source
 from accordant.finite.evaluate import evaluate
 from accordant.frontend import compile_source
@@ -14,6 +13,7 @@ from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.grouping import meanings
 from accordant.inference.quorum_facts import missing_facts
 from accordant.model.term import conjunction
+from accordant.pipeline.lemmas import extended
 
 from tests.end_to_end.specs import specs
 from tests.end_to_end.states import any_state, small_starts

@@ -9,8 +9,7 @@ from accordant.inference.sampling.samples import beginning
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.sample import instance
 from accordant.native.roam import Roamer
-from accordant.prove.facts import prove_facts
-from accordant.prove.verify import usable
+from accordant.prove.facts import prove_facts, usable
 from msgspec.structs import replace
 
 from tests.compiling import ROOT, model_of

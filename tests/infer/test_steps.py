@@ -11,8 +11,7 @@ from accordant.inference.sampling.sizes import as_proofs_see
 from accordant.inference.search.cti_solver import Steps
 from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.bmc.unrolling import Unrolling
-from accordant.prove.facts import prove_facts
-from accordant.prove.verify import usable
+from accordant.prove.facts import prove_facts, usable
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec, model_of

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.deadline import Deadline
 from accordant.inference.atoms.facts import Facts
 from accordant.inference.atoms.vocabulary import vocabulary
@@ -14,6 +13,7 @@ from accordant.inference.printing.formulas import Phrases, name_variables
 from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.bmc.unrolling import Unrolling
 from accordant.modelcheck.scope import carriers
+from accordant.pipeline.lemmas import extended
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import pytest
-from accordant.api.interpreted import interpret, replay, spec_of
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.interpreter import Machine, Spec, search
+from accordant.pipeline.claims import verify
+from accordant.pipeline.interpreted import interpret, replay, spec_of
 from accordant.prove.options import VerifyOptions
-from accordant.prove.verify import verify
 from msgspec.structs import replace
 
 ONE = "request Go(x: int)\nrole N single:\n"

@@ -9,7 +9,7 @@ from typing import Any
 
 import accordant as api
 import pytest
-from accordant.api.modules import module_of
+from accordant.pipeline.modules import module_of
 from accordant.pytest_plugin.fixtures import Runner
 from accordant_runtime.checking import objects
 from accordant_runtime.cluster import Driver

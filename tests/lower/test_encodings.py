@@ -6,7 +6,6 @@ from itertools import islice
 from random import Random
 
 import pytest
-from accordant.api.inferred import extended
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.find import Options, find
@@ -16,7 +15,8 @@ from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, explore, instances
 from accordant.modelcheck.scope import Scope
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.lemmas import extended
 from accordant.report.text.executions import counterexample_text
 from accordant.verdict import Refuted
 

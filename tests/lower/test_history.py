@@ -6,7 +6,6 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.api.inferred import extended, keep, remembered
 from accordant.cache import Cache
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import compile_source
@@ -15,6 +14,7 @@ from accordant.inference.printing.formulas import Phrases
 from accordant.model.history import with_history
 from accordant.model.term import Apply, Quantified, Var, equal, subterms
 from accordant.model.validate import validate
+from accordant.pipeline.lemmas import extended, keep, remembered
 from accordant.syntax.format import formatted
 
 LEADERS = Path(__file__).parent / "temporal" / "leaders.accord"

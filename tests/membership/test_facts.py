@@ -8,8 +8,8 @@ from accordant.finite.rigid import rigid_structure, sized_carriers
 from accordant.model.sorts import IntegerSort, SetSort
 from accordant.model.system import Model
 from accordant.model.validate import validate
+from accordant.pipeline.claims import verify
 from accordant.prove.facts import prove_facts
-from accordant.prove.verify import verify
 from accordant.verdict import FactProved, FactRefuted
 
 from tests.compiling import model_of

@@ -9,9 +9,9 @@ from typing import Any
 
 import accordant
 import pytest
-from accordant.api.modules import module_of
 from accordant.errors import UsageError
 from accordant.frontend import compile_file
+from accordant.pipeline.modules import module_of
 from accordant_runtime import Monitor, Observer, load_module, make_cluster, simulate
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Effects, Module, NodeId, Role

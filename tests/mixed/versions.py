@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Literal
 
-from accordant.api.versions import previous
 from accordant.emit import emit
 from accordant.frontend import compile_file
+from accordant.pipeline.upgrade_records import previous
 
 from tests.upgrade.verified import edited as changed
 

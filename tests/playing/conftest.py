@@ -1,7 +1,7 @@
 """Fixtures for model-based tests."""
 
 import pytest
-from accordant.api.play import ModelBasedTest
+from accordant.pipeline.play import ModelBasedTest
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@ from functools import reduce
 
 import pytest
 from accordant.certify.writing import certify
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.proofcheck import counting, subjects
 from accordant.proofcheck.certificate import (
     FORMAT,
@@ -21,7 +22,6 @@ from accordant.proofcheck.check import Options
 from accordant.proofcheck.solvers import Solver, installed
 from accordant.proofcheck.whole import check_certificate
 from accordant.prove.facts import prove_facts
-from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import FactProved, FactRefuted
 from msgspec.structs import replace
 

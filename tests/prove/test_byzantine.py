@@ -10,8 +10,8 @@ from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.search import Search, SearchOptions
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.facts import prove_facts
-from accordant.prove.verify import VerifyOptions, verify
 from accordant.report.text.executions import trace_text
 from accordant.verdict import FactProved, FactRefuted, Impossible, NotReached, Reachable
 

@@ -29,12 +29,11 @@ from accordant.model.term import (
 )
 from accordant.prove.assumed import work_of
 from accordant.prove.blocking import FrugalChase, TightChase
-from accordant.prove.facts import prove_facts
+from accordant.prove.facts import prove_facts, usable
 from accordant.prove.instantiation import Chase, Result
 from accordant.prove.obligations import Obligations, Task, hypothesis, total_digest
 from accordant.prove.rules import Signature
 from accordant.prove.translate import Translator
-from accordant.prove.verify import usable
 
 from tests.compiling import compile_spec
 

@@ -12,8 +12,8 @@ from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.constants import fitting
 from accordant.modelcheck.replay import is_initial, replay, violations
 from accordant.modelcheck.search import search_scopes
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
-from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import Obligation, Reachable, Refuted, Report, Step
 
 from tests.compiling import model_of

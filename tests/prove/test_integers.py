@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.model.system import Model
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
 from accordant.prove.fragment import fragment
 from accordant.prove.prover import Effort
 from accordant.prove.solve import solve
-from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import Proved
 
 from tests.compiling import model_of

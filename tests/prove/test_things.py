@@ -10,9 +10,9 @@ from accordant.finite.listed import listed
 from accordant.finite.structure import Structure
 from accordant.finite.successors import initial_structure, machine, rigid_structure, sized_carriers
 from accordant.model.system import Model
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.facts import prove_facts
-from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import FactProved, FactRefuted, FactResult, Obligation, Unknown
 from accordant_runtime.checking import Monitor
 from accordant_runtime.membership import make_cluster

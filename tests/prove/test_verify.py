@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import OutOfTime
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
 from accordant.prove.solve import solve as solve_
-from accordant.prove.verify import VerifyOptions, verify
 from accordant.verdict import (
     FactProved,
     FactRefuted,
@@ -136,7 +136,7 @@ def _with_cores_of_everything(monkeypatch: pytest.MonkeyPatch, text: str) -> Rep
             for answer in solve_(work, **options)  # type: ignore[arg-type]  # as they come
         ]
 
-    monkeypatch.setattr("accordant.prove.verify.solve", solve)
+    monkeypatch.setattr("accordant.pipeline.claims.solve", solve)
     return report_on(text)
 
 
@@ -377,7 +377,7 @@ def test_a_phase_that_overruns_the_limit_loses_no_answered_obligation(monkeypatc
     def overrun(*_):
         raise OutOfTime
 
-    monkeypatch.setattr("accordant.prove.verify._Verification._derive", overrun)
+    monkeypatch.setattr("accordant.pipeline.claims._Verification._derive", overrun)
     report = report_on((Path(__file__).parents[1] / "clocks/specs/lease.accord").read_text())
     assert report.status == "unknown"
     assert {type(result.verdict) for result in report.obligations} == {Proved, Unknown}

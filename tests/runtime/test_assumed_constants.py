@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant_runtime.checking import Monitor
 from accordant_runtime.constants import broken_assumptions, draw_constants
 from accordant_runtime.host.config import ConfigError, read_config

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from accordant.api.modules import module_of
 from accordant.frontend import compile_file
+from accordant.pipeline.modules import module_of
 from accordant_runtime.checking import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate

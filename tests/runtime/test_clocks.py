@@ -8,8 +8,8 @@ from dataclasses import replace
 from itertools import pairwise
 
 import pytest
-from accordant.api.schedules import schedule_of
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.pipeline.schedules import schedule_of
 from accordant_runtime.checking import Monitor
 from accordant_runtime.contract import NANOSECONDS
 from accordant_runtime.membership import make_cluster

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant.api.schedules import schedule_of
-from accordant.prove.verify import verify
+from accordant.pipeline.claims import verify
+from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.checking import Monitor
 from accordant_runtime.codec import Codec, CodecError

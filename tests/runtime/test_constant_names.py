@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from accordant.api.schedules import schedule_of
-from accordant.prove.verify import verify
+from accordant.pipeline.claims import verify
+from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.host.config import ConfigError, constants_by_node, decode_constants

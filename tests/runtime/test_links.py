@@ -7,8 +7,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from accordant.api.schedules import schedule_of
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.pipeline.schedules import schedule_of
 from accordant_runtime.checking import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import schedule_for

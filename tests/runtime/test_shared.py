@@ -6,8 +6,8 @@ from random import Random
 
 import accordant
 import pytest
-from accordant.api.schedules import schedule_of
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.pipeline.schedules import schedule_of
 from accordant_runtime.checking import Monitor
 from accordant_runtime.codec import CodecError
 from accordant_runtime.constants import broken_assumptions, draw_cluster

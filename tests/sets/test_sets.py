@@ -7,8 +7,6 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from accordant.api.modules import module_of
-from accordant.api.schedules import schedule_of
 from accordant.emit import emit
 from accordant.finite.rigid import all_sets, rigid_structure, sized_carriers
 from accordant.finite.structure import Structure
@@ -16,7 +14,9 @@ from accordant.finite.successors import extend, initial_structure, successors
 from accordant.model.system import Model
 from accordant.model.term import TRUE, Sort
 from accordant.modelcheck.liveness.possible import decide
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.modules import module_of
+from accordant.pipeline.schedules import schedule_of
 from accordant.report.text.executions import trace_text
 from accordant.verdict import Possible, Reachable, Unknown
 from accordant_runtime.checking import Monitor

@@ -5,13 +5,13 @@ from __future__ import annotations
 from functools import cache
 from typing import Any
 
-from accordant.api.modules import module_of
-from accordant.api.schedules import schedule_of
 from accordant.diagnostics import Source
 from accordant.finite.successors import initial_structure, rigid_structure
 from accordant.frontend import compile_source
 from accordant.model.term import Sort
 from accordant.modelcheck.replay import replay
+from accordant.pipeline.modules import module_of
+from accordant.pipeline.schedules import schedule_of
 from accordant.report.html.document import Change
 from accordant.report.html.executions import execution
 from accordant.report.text.executions import (

@@ -14,12 +14,12 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from accordant.api.earlier_specs import earlier_specs
 from accordant.api.result import Views, Warnings, outcomes_of
 from accordant.api.verdicts import Settings, VerifyResult
 from accordant.cache.keys import program_key
 from accordant.cache.store import Store
 from accordant.native.build import compiler
+from accordant.pipeline.earlier_specs import earlier_specs
 
 if TYPE_CHECKING:
     from accordant.report.ci.outcome import Outcome

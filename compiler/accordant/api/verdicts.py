@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
 from accordant import library
-from accordant.api import calls
 from accordant.api.result import Result
 from accordant.modelcheck import LIVENESS_STATES
+from accordant.pipeline import calls
 
 if TYPE_CHECKING:
     from accordant.verdict import Status

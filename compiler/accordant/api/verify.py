@@ -9,13 +9,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from accordant import library
-from accordant.api import calls
-from accordant.api.calls import Callback, PathLike
-from accordant.api.earlier_specs import checks_upgrade
 from accordant.api.result_cache import ResultCache
 from accordant.api.verdicts import Mode, Settings, VerifyResult, previous_of, size_of
 from accordant.errors import UsageError
 from accordant.modelcheck import LIVENESS_STATES
+from accordant.pipeline import calls
+from accordant.pipeline.calls import Callback, PathLike
+from accordant.pipeline.earlier_specs import checks_upgrade
 
 
 def verify(
@@ -91,17 +91,17 @@ def verify_all(
         raise UsageError("--certificate is for one whole spec: name one, without --only")
     with calls.calling(progress, settings.cache) as call:
         if settings.certificate is not None:
-            from accordant.api.certificates import check_writable
+            from accordant.pipeline.certificates import check_writable
 
             check_writable(settings.certificate)
         stored = ResultCache(settings, paths)
         results = [result for path in paths if (result := stored.find(path)) is not None]
         if len(results) < len(paths) and checks_upgrade(settings, paths):
-            from accordant.api.upgrades import verify_upgrades
+            from accordant.pipeline.upgrade_modes import verify_upgrades
 
             return verify_upgrades(paths, settings, stored, call)
         if len(results) < len(paths):
-            from accordant.api.proof import prove_all
+            from accordant.pipeline.proof import prove_all
 
             return prove_all(paths, settings, stored, call)
         for result in results:

@@ -34,7 +34,7 @@ def verify(options: Namespace) -> int:
 
 def build(options: Namespace) -> int:
     """Run `accordant build`."""
-    from accordant.api.build import build_all
+    from accordant.pipeline.build import build_all
 
     with output(options, "build") as shown, interruptible():
         how = {"unproved": options.unproved, "check": options.check}
@@ -44,7 +44,7 @@ def build(options: Namespace) -> int:
 
 def validate(options: Namespace) -> int:
     """Run `accordant validate`."""
-    from accordant.api.validate import validate_all
+    from accordant.pipeline.validate import validate_all
 
     with output(options, "validate") as shown, interruptible():
         validate_all(
@@ -144,7 +144,7 @@ def simulate(options: Namespace) -> int:
 
 def check_trace(options: Namespace) -> int:
     """Run `accordant check-trace`."""
-    from accordant.api.check_log import is_recording
+    from accordant.pipeline.check_log import is_recording
 
     for_logs = {
         "map": options.map,

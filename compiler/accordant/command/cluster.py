@@ -31,13 +31,13 @@ from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock, S
 from accordant_runtime.wire.calls import ClientError
 
 from accordant import library
-from accordant.api.calls import sizes_of
-from accordant.api.members import constants_of
 from accordant.command import upgrade
 from accordant.command.arguments import check_text
 from accordant.command.cluster_options import DIRECTORY
 from accordant.command.console import color
 from accordant.errors import UsageError
+from accordant.pipeline.calls import sizes_of
+from accordant.pipeline.constants import constants_of
 
 STOPPED = 0
 DIED = 1

@@ -18,7 +18,6 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from accordant.api.calls import check_cache_limit, rare_collections
 from accordant.command.console import color
 from accordant.command.options import command_line
 from accordant.command.publish import run_published
@@ -26,6 +25,7 @@ from accordant.deadline import OutOfTime, last_resort
 from accordant.diagnostics import SpecError
 from accordant.errors import InternalError, UsageError
 from accordant.interrupts import INTERRUPTED, end_now
+from accordant.pipeline.calls import check_cache_limit, rare_collections
 
 INPUT_MISTAKE = 2
 UNKNOWN = 3

@@ -115,7 +115,7 @@ def _override(module: Module, config: ClusterConfig, options: argparse.Namespace
     id, data = options.id, options.data
     upgrade = pending(module, data)
     if upgrade is not None and upgrade.proved is None:
-        from accordant.api.stored_state import StoredStateCheck
+        from accordant.pipeline.stored_state import StoredStateCheck
 
         accepted = options.accept_violation or ()
         check = StoredStateCheck(module, options.module, options.spec, accepted)

@@ -70,7 +70,7 @@ def command_line() -> argparse.ArgumentParser:
     _explain_options(commands)
     _cache_options(commands)
     _editor_options(commands)
-    _shelf_options(commands)
+    _bundled_options(commands)
     add_cluster(commands, lazily("cluster"))
     add_members(commands, lazily("administer"))
     add_torture(commands, lazily("torture"))
@@ -577,7 +577,7 @@ def _editor_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.set_defaults(run=lazily("lsp"))
 
 
-def _shelf_options(commands: argparse._SubParsersAction[Parser]) -> None:
+def _bundled_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser = commands.add_parser(
         "library",
         help="list or copy the bundled specs",
@@ -588,7 +588,7 @@ def _shelf_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     parser.add_argument("--copy", nargs="+", metavar="NAME", help="copy these specs for editing")
     parser.directory("--to", "output directory (default: the current directory)", Path())
-    parser.set_defaults(run=lazily("shelf", "run_library"))
+    parser.set_defaults(run=lazily("bundled", "run_library"))
     parser = commands.add_parser(
         "example",
         help="run an example program: bank, shards or wordcount",
@@ -596,7 +596,7 @@ def _shelf_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     parser.add_argument("name", metavar="NAME")
     parser.add_argument("arguments", nargs=argparse.REMAINDER, metavar="…")
-    parser.set_defaults(run=lazily("shelf", "run_example"))
+    parser.set_defaults(run=lazily("bundled", "run_example"))
 
 
 def _properties(text: str) -> int | str:

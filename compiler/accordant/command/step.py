@@ -10,8 +10,6 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 
 from accordant import library
-from accordant.api.explore import instance_sizes
-from accordant.api.spec_file import replace_text
 from accordant.command.console import color
 from accordant.diagnostics import Code, Source, SpecError
 from accordant.errors import UsageError
@@ -19,6 +17,8 @@ from accordant.frontend import Compiled, compile_file, compile_source
 from accordant.model.system import Ticked
 from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scope
 from accordant.modelcheck.scenarios.search import decide
+from accordant.pipeline.explore import instance_sizes
+from accordant.pipeline.spec_file import replace_text
 from accordant.report.text.clocks import readings
 from accordant.report.text.executions import describe_step, trace_diagram, trace_text
 from accordant.report.text.plurals import plural

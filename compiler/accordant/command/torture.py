@@ -28,14 +28,14 @@ from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.shared import SHARED
 
-from accordant.api.members import constants_of
-from accordant.api.mixed import for_traces
-from accordant.api.modules import module_of
 from accordant.command.arguments import check_text
 from accordant.command.cluster import number_or_sizes
 from accordant.command.console import progress
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_spec_of
+from accordant.pipeline.constants import constants_of
+from accordant.pipeline.mixed_versions import for_traces
+from accordant.pipeline.modules import module_of
 from accordant.report.html.document import Execution, Part
 from accordant.report.html.file import PageFile, page_file
 from accordant.report.text.plurals import plural

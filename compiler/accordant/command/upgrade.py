@@ -25,7 +25,7 @@ from accordant_runtime.host.config import read_constants
 from accordant_runtime.load import load
 from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock
 
-from accordant.api.calls import sizes_of
+from accordant.pipeline.calls import sizes_of
 
 
 class Order(msgspec.Struct, frozen=True):
@@ -95,7 +95,7 @@ def _options(asked: Order) -> UpgradeOptions:
     except CodecError as error:
         raise ClusterFailure(str(error)) from None
     if asked.unproved:
-        from accordant.api.stored_state import StoredStateCheck
+        from accordant.pipeline.stored_state import StoredStateCheck
 
         spec = None if asked.spec is None else Path(asked.spec)
         check = StoredStateCheck(module, Path(asked.module), spec, asked.accepted)

@@ -18,7 +18,7 @@ def workers_option(parser: argparse.ArgumentParser, what: str) -> None:
 
 
 def _address(text: str) -> str:
-    from accordant.api.calls import dask_address
+    from accordant.pipeline.calls import dask_address
 
     try:
         dask_address(text)

@@ -50,8 +50,7 @@ from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
 from accordant.modelcheck.scope import Scope
 from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.facts import prove_facts
-from accordant.prove.verify import usable
+from accordant.prove.facts import prove_facts, usable
 from accordant.verdict import Counterexample, FactProved, FactResult, Obligation
 
 _AGAIN = 2

@@ -14,7 +14,7 @@ How a claim is decided, for all numbers of nodes at once, is in `counting`.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import combinations, islice, product
 from typing import Literal
 
@@ -22,9 +22,10 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
 from accordant.finite.quorums import evaluate_condition
+from accordant.model.membership import at_shared_sets
 from accordant.model.substitute import bound_variables
-from accordant.model.system import Fact, Model, QuorumLayout
-from accordant.model.term import Sort
+from accordant.model.system import Axiom, Fact, Model, QuorumLayout
+from accordant.model.term import Sort, conjunction
 from accordant.verdict import FactProved, FactResult, Unknown
 
 _FEW = 4
@@ -32,6 +33,23 @@ _FEW = 4
 
 _TRIED = 1000
 """How many combinations of few are tried."""
+
+
+def usable(model: Model, facts: Sequence[FactResult]) -> tuple[Axiom, ...]:
+    """Return the facts that are proved, as axioms for the induction.
+
+    What is claimed of each quorum goes by the quorum's name, which a fact may have as well. A fact
+    that holds where there is no quorum of some kind, whatever its formula says, is not used unless
+    it is proved that there always is one.
+    """
+    proved = {(fact.kind, fact.name) for fact in facts if isinstance(fact.verdict, FactProved)}
+    return tuple(
+        Axiom(fact.name, conjunction((formula, *at_shared_sets(model, formula))), "fact", fact.span)
+        for fact in model.facts
+        if (formula := fact.formula) is not None
+        and ("fact", fact.name) in proved
+        and all(("available", sort.name) in proved for sort in fact.vacuous_without)
+    )
 
 
 def prove_facts(model: Model, cache: Cache | None = None) -> tuple[FactResult, ...]:

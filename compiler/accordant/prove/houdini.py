@@ -14,13 +14,12 @@ from accordant.deadline import OutOfTime, time_left
 from accordant.model.system import Model
 from accordant.prove.assumed import work_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.facts import prove_facts
+from accordant.prove.facts import prove_facts, usable
 from accordant.prove.obligations import Obligations, exclusion
 from accordant.prove.options import VerifyOptions
 from accordant.prove.prover import Effort
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
 from accordant.prove.unfinished import Progress
-from accordant.prove.verify import usable
 from accordant.verdict import Obligation, ObligationResult, Proved
 
 _LOOK = 2.0

@@ -17,12 +17,11 @@ import z3
 from accordant.model.system import Model
 from accordant.model.term import And, Implies, Quantified, Term
 from accordant.prove.assumed import work_of
-from accordant.prove.facts import prove_facts
+from accordant.prove.facts import prove_facts, usable
 from accordant.prove.instantiation import Chase
 from accordant.prove.obligations import Task
 from accordant.prove.prover import Prover, Theory
 from accordant.prove.triggers import Form
-from accordant.prove.verify import usable
 from accordant.verdict import ObligationResult, Profile, Profiled
 
 _LOOKED_AT = 5

@@ -17,7 +17,6 @@ from typing import Any, TypeAlias
 import pytest
 
 from accordant.api.result import outcomes_of, part_of
-from accordant.api.sizes import known_names
 from accordant.api.verify import verify_all
 from accordant.command.checks import settings_of
 from accordant.command.options import command_line
@@ -25,6 +24,7 @@ from accordant.deadline import OutOfTime
 from accordant.diagnostics import SpecError
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file
+from accordant.pipeline.sizes import known_names
 from accordant.report.ci.outcome import FAILING, Outcome
 from accordant.report.html.file import page_file
 

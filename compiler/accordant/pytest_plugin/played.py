@@ -15,10 +15,10 @@ from accordant_runtime.contract import Message, NodeId
 from accordant_runtime.playing.cast import Cast, Player
 from accordant_runtime.playing.monitor import PlayedMonitor
 
-from accordant.api.calls import PathLike
-from accordant.api.replay import SimulateResult
-from accordant.api.simulate import simulate
 from accordant.model.system import Model
+from accordant.pipeline.calls import PathLike
+from accordant.pipeline.replay import SimulateResult
+from accordant.pipeline.simulate import simulate
 
 
 def run_model_based_test(

@@ -35,14 +35,14 @@ from accordant_runtime.load import LoadError, ModuleLike, load, locate
 from accordant_runtime.playing.cast import TIMEOUT, Cast, Player
 from accordant_runtime.playing.connection import PlayError
 
-from accordant.api.mixed import for_simulation, for_traces
-from accordant.api.upgrade_plan import Plan
 from accordant.check.imports import imported
 from accordant.diagnostics import SpecError
 from accordant.diagnostics.render import render
 from accordant.errors import UsageError
 from accordant.frontend import compile_file, compile_spec_of, is_built_from
 from accordant.model.system import Model
+from accordant.pipeline.mixed_versions import for_simulation, for_traces
+from accordant.pipeline.upgrade_plan import Plan
 from accordant.pytest_plugin.played import PlayedCluster
 from accordant.report.text.trace import HEADLINES, why_unfinished
 from accordant.syntax import load as load_spec

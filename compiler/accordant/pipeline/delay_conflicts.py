@@ -16,13 +16,13 @@ from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.simulation.faults import NO_FAULTS
 from accordant_runtime.simulation.simulator import simulate
 
-from accordant.api.modules import module_of
 from accordant.cache import Cache, key_of
 from accordant.frontend import Compiled
 from accordant.model.sorts import RoleSort
 from accordant.model.system import Action, Model, TimedOut
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.search import search_scopes
+from accordant.pipeline.modules import module_of
 from accordant.verdict import Finding
 
 _SEEDS, _STEPS = 8, 150

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from accordant.api.result import EXIT_CODES
-from accordant.api.upgrade_plan import Plan
-from accordant.api.upgrade_proof import Attempt
 from accordant.api.verdicts import MODES, Mode, UpgradeStatus
 from accordant.diagnostics import Diagnostic
+from accordant.pipeline.upgrade_plan import Plan
+from accordant.pipeline.upgrade_proof import Attempt
 from accordant.verdict import Reachable, Report, Status
 
 

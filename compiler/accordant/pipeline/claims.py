@@ -23,9 +23,8 @@ from msgspec import structs
 
 from accordant.deadline import time_left
 from accordant.finite.integers import has_computed_values, has_integers
-from accordant.model.membership import at_shared_sets
-from accordant.model.system import Axiom, Model, Property
-from accordant.model.term import conjunction, subterms
+from accordant.model.system import Model, Property
+from accordant.model.term import subterms
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
 from accordant.prove.advice import advised, lacks_hints
@@ -34,7 +33,7 @@ from accordant.prove.claims import assertions_of, has_claims
 from accordant.prove.claims import names_of as names_of
 from accordant.prove.corollaries import Corollaries
 from accordant.prove.dependencies import closure, dependencies
-from accordant.prove.facts import contradictory, prove_facts
+from accordant.prove.facts import contradictory, prove_facts, usable
 from accordant.prove.linearizable import with_objects
 from accordant.prove.obligations import Obligations, Task
 from accordant.prove.options import VerifyOptions as VerifyOptions
@@ -88,23 +87,6 @@ has any, the proof has failed, and the others share so many seconds."""
 _LEANING_SHARE = 0.2
 """Of the time that is left, so much may go into proofs that do without what is not proved: where
 nearly all leans on it there is little to win, and executions are still to be looked for."""
-
-
-def usable(model: Model, facts: Sequence[FactResult]) -> tuple[Axiom, ...]:
-    """Return the facts that are proved, as axioms for the induction.
-
-    What is claimed of each quorum goes by the quorum's name, which a fact may have as well. A fact
-    that holds where there is no quorum of some kind, whatever its formula says, is not used unless
-    it is proved that there always is one.
-    """
-    proved = {(fact.kind, fact.name) for fact in facts if isinstance(fact.verdict, FactProved)}
-    return tuple(
-        Axiom(fact.name, conjunction((formula, *at_shared_sets(model, formula))), "fact", fact.span)
-        for fact in model.facts
-        if (formula := fact.formula) is not None
-        and ("fact", fact.name) in proved
-        and all(("available", sort.name) in proved for sort in fact.vacuous_without)
-    )
 
 
 def verify(

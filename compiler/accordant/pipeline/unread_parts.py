@@ -17,14 +17,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final, Literal
 
-from accordant.api.module_source import ModuleSource, assigned, read_module, spec_of
-from accordant.api.upgrade_plan import plan_of
 from accordant.api.verdicts import Settings
-from accordant.api.versions import recorded
 from accordant.diagnostics import SpecError
 from accordant.emit import Previous, emit
 from accordant.emit.identity import spec_hash
 from accordant.frontend import Compiled
+from accordant.pipeline.module_source import ModuleSource, assigned, read_module, spec_of
+from accordant.pipeline.upgrade_plan import plan_of
+from accordant.pipeline.upgrade_records import recorded
 from accordant.translation.result import Check
 
 NAME: Final = "tables and other code"

@@ -7,11 +7,11 @@ from typing import Final
 
 from msgspec import structs
 
-from accordant.api.calls import Call
 from accordant.cache import Cache, default_directory, key_of
 from accordant.deadline import Deadline, OutOfTime, limited
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
+from accordant.pipeline.calls import Call
 from accordant.translation.result import Check, Status, Validation
 
 _ROUNDING: Final = 0.05

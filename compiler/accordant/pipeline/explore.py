@@ -10,12 +10,7 @@ from time import monotonic
 from typing import Literal
 
 from accordant import library
-from accordant.api import calls
-from accordant.api.calls import Call, Callback, PathLike
-from accordant.api.executions import save_executions as save
-from accordant.api.operations import with_operations
 from accordant.api.result import Result, Views, Warnings, joined
-from accordant.api.sizes import instance_sizes as instance_sizes
 from accordant.api.verdicts import Execution
 from accordant.cache import default_directory
 from accordant.errors import UsageError
@@ -27,6 +22,11 @@ from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import Ending, Exploration, ExploreOptions
 from accordant.modelcheck.scope import Scope, length_names, sized_sorts
 from accordant.native.engine import Progress
+from accordant.pipeline import calls
+from accordant.pipeline.calls import Call, Callback, PathLike
+from accordant.pipeline.operations import with_operations
+from accordant.pipeline.saved_executions import save_executions as save
+from accordant.pipeline.sizes import instance_sizes as instance_sizes
 from accordant.report.ci.outcome import Outcome
 from accordant.report.html.document import Part
 from accordant.report.json.explore import exploration_data

@@ -11,10 +11,16 @@ from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from accordant.api.calls import Call, worker_pool
-from accordant.api.executions import save_executions
-from accordant.api.inferred import verify_with_found
-from accordant.api.proof import (
+from accordant.api.result import EXIT_CODES, Views, Warnings
+from accordant.api.result_cache import ResultCache
+from accordant.api.verdicts import MODES, Mode, Settings, VerifyResult
+from accordant.deadline import OutOfTime, budget, limited, time_left
+from accordant.diagnostics import Source
+from accordant.frontend import Compiled, compile_source, compile_within
+from accordant.interrupts import interruptible
+from accordant.pipeline.calls import Call, worker_pool
+from accordant.pipeline.lemmas import verify_with_found
+from accordant.pipeline.proof import (
     _as_cached,
     _is_settled,
     _streamed,
@@ -24,17 +30,11 @@ from accordant.api.proof import (
     prove_all,
     result_of,
 )
-from accordant.api.result import EXIT_CODES, Views, Warnings
-from accordant.api.result_cache import ResultCache
-from accordant.api.sizes import checked_sizes, sized_for
-from accordant.api.upgrade_plan import Plan, plan_of
-from accordant.api.upgrade_proof import attempt
-from accordant.api.upgrade_verdicts import Checked
-from accordant.api.verdicts import MODES, Mode, Settings, VerifyResult
-from accordant.deadline import OutOfTime, budget, limited, time_left
-from accordant.diagnostics import Source
-from accordant.frontend import Compiled, compile_source, compile_within
-from accordant.interrupts import interruptible
+from accordant.pipeline.saved_executions import save_executions
+from accordant.pipeline.sizes import checked_sizes, sized_for
+from accordant.pipeline.upgrade_plan import Plan, plan_of
+from accordant.pipeline.upgrade_proof import attempt
+from accordant.pipeline.upgrade_verdicts import Checked
 from accordant.prove.options import VerifyOptions
 from accordant.report.ci.outcome import Outcome
 from accordant.report.ci.upgrade import of_upgrade
@@ -88,7 +88,7 @@ def _verify(plan: Plan, settings: Settings, stored: ResultCache, call: Call) -> 
     result = upgrade_result(checked, settings.details, own)
     call.warn(Warnings.of([w for w in checked.all_warnings if w not in warnings]))
     if settings.rechecks:
-        from accordant.api.rechecks import with_checks
+        from accordant.pipeline.independent_checks import with_checks
 
         result = with_checks(result, plan.new, checked.new, checked, settings, call)
     call.report(result)

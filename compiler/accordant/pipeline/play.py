@@ -28,12 +28,12 @@ from accordant_runtime.schedule import Schedule, dumps
 from accordant_runtime.simulation.campaign import Plan
 from accordant_runtime.step import Start
 
-from accordant.api.calls import Call
-from accordant.api.overwriting import schedule_path
-from accordant.api.replay import SimulateResult, read_schedule
 from accordant.api.result import Views, joined
-from accordant.api.schedules import schedule_of
 from accordant.model.system import Model
+from accordant.pipeline.calls import Call
+from accordant.pipeline.overwriting import schedule_path
+from accordant.pipeline.replay import SimulateResult, read_schedule
+from accordant.pipeline.schedules import schedule_of
 from accordant.report.ci.outcome import Outcome
 from accordant.report.text.play import PlayReport, play_data, play_lines
 from accordant.report.text.plurals import plural

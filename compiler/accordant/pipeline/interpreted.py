@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Literal
 
-from accordant.api.interpreted_traces import Reader
 from accordant.frontend import Compiled
 from accordant.interpreter.machine import Impossible, Machine, Step
 from accordant.interpreter.search import Search, limited, search
@@ -18,10 +17,11 @@ from accordant.interpreter.text import execution_text
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Type, Undecided, Value
 from accordant.model.system import Model
+from accordant.pipeline.interpreted_traces import Reader
 from accordant.verdict import FactProved, Reachable, Report
 
 if TYPE_CHECKING:
-    from accordant.api.upgrade_verdicts import Checked
+    from accordant.pipeline.upgrade_verdicts import Checked
 
 _WORK = 400_000  # for one replay
 

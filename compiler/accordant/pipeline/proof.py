@@ -13,21 +13,21 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from accordant.api.calls import Call, processes, worker_pool
-from accordant.api.delays import with_delays
-from accordant.api.executions import save_executions
-from accordant.api.inferred import INFER_SECONDS, verify_with_found
 from accordant.api.result import UNFINISHED, Views, Warnings
 from accordant.api.result_cache import ResultCache
-from accordant.api.sizes import checked_sizes, sized_for
 from accordant.api.verdicts import Settings, VerifyResult
 from accordant.cache import Cache, default_directory
 from accordant.deadline import OutOfTime, budget, limited
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within
 from accordant.interrupts import interruptible
+from accordant.pipeline.calls import Call, processes, worker_pool
+from accordant.pipeline.claims import VerifyOptions, names_of
+from accordant.pipeline.delays import with_delays
+from accordant.pipeline.lemmas import INFER_SECONDS, verify_with_found
+from accordant.pipeline.saved_executions import save_executions
+from accordant.pipeline.sizes import checked_sizes, sized_for
 from accordant.prove.unfinished import out_of_time
-from accordant.prove.verify import VerifyOptions, names_of
 from accordant.report.ci.outcome import Outcome
 from accordant.report.ci.verify import of_diagnostics, of_report
 from accordant.report.html.document import Part
@@ -63,7 +63,7 @@ def prove_all(
             report, text = _streamed(one, sized_for(one.model, settings, models), pool, call)
             result = result_of(one, report, text)
             if settings.rechecks:
-                from accordant.api.rechecks import with_checks
+                from accordant.pipeline.independent_checks import with_checks
 
                 result = with_checks(result, one, report, None, settings, call)
             results.append(call.report(result))
@@ -229,7 +229,7 @@ def _with_more(report: Report, options: Settings, progress: Callable[[str], None
             again = partial(profile, report.model, report.obligations, left, options.seed)
             report = replace(report, profile=limited(left, again))
     if options.counterexamples > 1:
-        from accordant.api.alternatives import with_others
+        from accordant.pipeline.alternatives import with_others
 
         left = max(0.0, options.timeout - report.seconds)
         seconds = min(_search_seconds(options), left)

@@ -1,4 +1,4 @@
-"""`accordant library` and `accordant example`: what comes with Accordant."""
+"""`accordant library` and `accordant example`: the bundled specs and programs."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _TITLE = re.compile(r'^protocol \w+\s+"""(.*?)(?:\.?"""|\.?$|\. )', re.MULTILINE
 
 
 def run_library(options: argparse.Namespace) -> int:
-    """List the specs that come with Accordant, or copy some to a directory."""
+    """List the bundled specs, or copy some to a directory."""
     if options.copy:
         for name in options.copy:
             _copy(name, options.to)

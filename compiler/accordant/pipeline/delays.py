@@ -18,7 +18,7 @@ def with_delays(report: Report, one: Compiled, cache: Cache | None) -> Report:
     """Return the report with what the delays of the spec contradict, if it rests on assumptions."""
     if not any(isinstance(a.trigger, TimedOut) and a.assumed for a in one.model.actions):
         return report
-    from accordant.api.contradictions import contradictions
+    from accordant.pipeline.delay_conflicts import contradictions
 
     start = time.monotonic()
     try:

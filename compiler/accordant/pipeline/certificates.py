@@ -9,9 +9,9 @@ from pathlib import Path
 from accordant_common.files import drafting
 from accordant_common.text_files import TextError, decode
 
-from accordant.api.overwriting import CERTIFICATE, may_write
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
+from accordant.pipeline.overwriting import CERTIFICATE, may_write
 from accordant.proofcheck.certificate import Certificate, Refused, parse
 from accordant.proofcheck.check import OUT_OF_TIME
 from accordant.proofcheck.whole import Checked

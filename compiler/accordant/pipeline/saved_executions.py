@@ -6,9 +6,9 @@ import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from accordant.api.overwriting import schedule_path
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
+from accordant.pipeline.overwriting import schedule_path
 from accordant.verdict import Reachable
 
 
@@ -24,8 +24,8 @@ def save_executions(
         return
     from accordant_runtime.schedule import dumps
 
-    from accordant.api.modules import module_of
-    from accordant.api.schedules import schedule_of
+    from accordant.pipeline.modules import module_of
+    from accordant.pipeline.schedules import schedule_of
 
     module = module_of(one.protocol)
     for name, execution in found:

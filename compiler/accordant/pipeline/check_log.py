@@ -30,13 +30,13 @@ from accordant_runtime.roster import ClusterError
 from accordant_runtime.shared import build_cluster, decode_shared
 
 from accordant import library
-from accordant.api import calls
-from accordant.api.calls import Callback, PathLike
-from accordant.api.check_trace import TraceResult
-from accordant.api.modules import module_of
 from accordant.api.result import Views, joined
 from accordant.errors import UsageError
 from accordant.frontend import compile_file
+from accordant.pipeline import calls
+from accordant.pipeline.calls import Callback, PathLike
+from accordant.pipeline.check_trace import TraceResult
+from accordant.pipeline.modules import module_of
 from accordant.report.ci.logs import log_outcomes
 from accordant.report.json.logs import log_data
 from accordant.report.text.logs import log_lines

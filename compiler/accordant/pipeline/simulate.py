@@ -31,16 +31,16 @@ from accordant_runtime.simulation.faults import PRESETS
 from accordant_runtime.simulation.mixed import mixture_of
 
 from accordant import library
-from accordant.api import calls
-from accordant.api.calls import Call, Callback, PathLike
-from accordant.api.members import constants_of
-from accordant.api.overwriting import schedule_path
-from accordant.api.replay import SimulateResult, Verdict, run_schedule
 from accordant.api.result import UNFINISHED, Views, joined
 from accordant.api.verdicts import MODES, Mode, previous_of
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file, compile_spec_of
 from accordant.model.system import Model
+from accordant.pipeline import calls
+from accordant.pipeline.calls import Call, Callback, PathLike
+from accordant.pipeline.constants import constants_of
+from accordant.pipeline.overwriting import schedule_path
+from accordant.pipeline.replay import SimulateResult, Verdict, run_schedule
 from accordant.report.ci.outcome import Outcome
 from accordant.report.html.document import Part
 from accordant.report.json.simulate import campaign_data
@@ -55,7 +55,7 @@ from accordant.report.text.simulate import (
 if TYPE_CHECKING:
     from accordant_runtime.playing.cast import Player
 
-    from accordant.api.mixed import Mixed
+    from accordant.pipeline.mixed_versions import Mixed
 
 _CHOICES = 32
 """How many different constants seeds have, where not all are allowed."""
@@ -129,7 +129,7 @@ def simulate(
                     one = compile_spec_of(code, path, source, advice)
             test = None
             if play is not None:
-                from accordant.api.play import ModelBasedTest
+                from accordant.pipeline.play import ModelBasedTest
 
                 assert one is not None
                 how = {"invariants": not safety_only, "omissions": allow_omissions}
@@ -177,7 +177,7 @@ def _mixed(
     replay: Path | Schedule | None,
 ) -> Mixed:
     """Return the module that runs the versions `old` and the module or spec at `path`."""
-    from accordant.api.mixed import for_simulation, upgrade_of
+    from accordant.pipeline.mixed_versions import for_simulation, upgrade_of
 
     if path.suffix == ".accord":
         return for_simulation(upgrade_of(compile_file(path), old, mode), None, replay)
@@ -270,7 +270,7 @@ def _broken(
     module: Module, model: Model | None, plan: Plan, result: CampaignResult
 ) -> Failure | None:
     """Return the first violation with the shortest way to it that is soon found."""
-    from accordant.api.model_search import missed, shortened
+    from accordant.pipeline.model_search import missed, shortened
 
     found = result.first
     if found is None:
@@ -306,8 +306,8 @@ def _choices(
     module: Module, model: Model, sizes: Mapping[str, int]
 ) -> tuple[dict[NodeId, dict[str, Json]], ...]:
     """Return constants of which the spec's assumptions hold, if these speak of constants."""
-    from accordant.api.schedules import constants_of as encoded
     from accordant.modelcheck.constants import fitting
+    from accordant.pipeline.schedules import constants_of as encoded
 
     cluster = make_cluster(module, sizes)
     members = by_role(module, cluster)

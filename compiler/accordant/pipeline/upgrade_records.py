@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Literal
 
-from accordant.api.upgrade_plan import Plan
 from accordant.emit.identity import spec_hash
 from accordant.emit.upgrades import Move, Previous
 from accordant.frontend import Compiled
+from accordant.pipeline.upgrade_plan import Plan
 from accordant.upgrade import migrations
 
 

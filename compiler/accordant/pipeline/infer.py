@@ -13,11 +13,7 @@ from typing import Literal
 from msgspec import structs
 
 from accordant import library
-from accordant.api import calls
-from accordant.api.calls import Callback, PathLike
-from accordant.api.inferred import attempt_with, extended, keep, remembered, unfinished
 from accordant.api.result import Result, Views, Warnings
-from accordant.api.spec_file import replace_text
 from accordant.cache import Cache, default_directory
 from accordant.deadline import budget
 from accordant.diagnostics import Source
@@ -27,7 +23,11 @@ from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.inference.find import Found, Options
 from accordant.inference.portfolio import find_with_rivals
 from accordant.interrupts import interruptible
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline import calls
+from accordant.pipeline.calls import Callback, PathLike
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.lemmas import attempt_with, extended, keep, remembered, unfinished
+from accordant.pipeline.spec_file import replace_text
 from accordant.report.ci.outcome import Outcome
 from accordant.report.json.infer import inference_data
 from accordant.report.text.infer import inference_text, notes

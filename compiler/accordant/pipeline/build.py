@@ -10,15 +10,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from accordant import library
-from accordant.api import calls
-from accordant.api.calls import Call, Callback, PathLike
-from accordant.api.overwriting import MODULE, may_write
 from accordant.api.result import EXIT_CODES, Result, Views, Warnings
-from accordant.api.sizes import known_names, sized_for
-from accordant.api.upgrade_plan import Plan, plan_of
-from accordant.api.validation import Validated, validated
 from accordant.api.verdicts import Mode, Settings, previous_of, size_of
-from accordant.api.versions import recorded
 from accordant.check.growth import growing
 from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.emit import emit, module_name
@@ -28,6 +21,13 @@ from accordant.emit.upgrades import Previous, summary
 from accordant.errors import InternalError
 from accordant.frontend import Compiled, compile_within
 from accordant.modelcheck import LIVENESS_STATES
+from accordant.pipeline import calls
+from accordant.pipeline.calls import Call, Callback, PathLike
+from accordant.pipeline.overwriting import MODULE, may_write
+from accordant.pipeline.sizes import known_names, sized_for
+from accordant.pipeline.upgrade_plan import Plan, plan_of
+from accordant.pipeline.upgrade_records import recorded
+from accordant.pipeline.validator_run import Validated, validated
 from accordant.report.ci.outcome import Outcome
 from accordant.report.ci.rechecks import of_check
 from accordant.report.ci.validation import of_build
@@ -40,7 +40,7 @@ from accordant.verdict import Report, Status
 if TYPE_CHECKING:
     from accordant_common.workers.pool import Crew
 
-    from accordant.api.upgrade_verdicts import Checked
+    from accordant.pipeline.upgrade_verdicts import Checked
 
 _Status: TypeAlias = Literal["written", "current", "stale", "unknown"]
 
@@ -333,7 +333,7 @@ def _checked(
     if compare:
         stated = rechecks.statement_in(_read(target) or "")
         return _validated(one, target, proof, settings, call, stated)
-    from accordant.api.rechecks import Contradicted, recheck
+    from accordant.pipeline.independent_checks import Contradicted, recheck
 
     assert proof.report is not None
     try:
@@ -396,7 +396,7 @@ def _proofs(
     call: Call,
 ) -> dict[Path, _Proof]:
     """Verify the spec of each module, and the upgrade to it if there is one."""
-    from accordant.api.proof import prove, result_of
+    from accordant.pipeline.proof import prove, result_of
 
     proofs, models = {}, [one.model for one in targets.values()]
     with calls.worker_pool(settings.workers) as pool:
@@ -417,7 +417,7 @@ def _may_build(report: Report) -> bool:
 
 
 def _upgrade(plan: Plan, settings: Settings, pool: Crew | None, call: Call) -> _Proof:
-    from accordant.api.upgrades import check_upgrade, upgrade_result
+    from accordant.pipeline.upgrade_modes import check_upgrade, upgrade_result
     from accordant.upgrade.deployment import limits
 
     checked = check_upgrade(plan, settings, pool, call, search=False)

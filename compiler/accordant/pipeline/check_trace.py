@@ -16,14 +16,14 @@ from accordant_runtime.checking.recorded import TraceError, read_recording, trac
 from accordant_runtime.load import LoadError
 
 from accordant import library
-from accordant.api import calls
-from accordant.api.calls import Callback, PathLike
-from accordant.api.mixed import for_traces
-from accordant.api.modules import load, module_of
 from accordant.api.result import Result, Views, joined
 from accordant.api.verdicts import MODES, Mode, previous_of
 from accordant.errors import UsageError
 from accordant.frontend import compile_file, is_built_from
+from accordant.pipeline import calls
+from accordant.pipeline.calls import Callback, PathLike
+from accordant.pipeline.mixed_versions import for_traces
+from accordant.pipeline.modules import load, module_of
 from accordant.report.ci.logs import left_out_outcomes
 from accordant.report.ci.outcome import Outcome
 from accordant.report.ci.trace import trace_outcomes

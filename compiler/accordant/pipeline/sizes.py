@@ -7,7 +7,6 @@ from contextlib import suppress
 from dataclasses import replace
 from difflib import get_close_matches
 
-from accordant.api import calls
 from accordant.api.verdicts import Settings
 from accordant.deadline import OutOfTime, limited
 from accordant.errors import UsageError
@@ -20,6 +19,7 @@ from accordant.modelcheck.scope import (
     size_names,
     sized_sorts,
 )
+from accordant.pipeline import calls
 
 _RADIUS = 1000
 """The greatest radius of the integers: every input takes each of them."""

@@ -16,7 +16,6 @@ from typing import TypeAlias
 
 from msgspec import structs
 
-from accordant.api import inferred
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration, text_of
@@ -26,6 +25,7 @@ from accordant.modelcheck.background import Beside
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.search import Search
+from accordant.pipeline import lemmas as inferred
 from accordant.prove.facts import contradictory, prove_facts
 from accordant.prove.houdini import Filtered, Houdini
 from accordant.prove.options import VerifyOptions

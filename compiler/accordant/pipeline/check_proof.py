@@ -12,18 +12,18 @@ from typing import Final, Literal
 from accordant_common.files import drafting
 
 from accordant import library
-from accordant.api import calls
-from accordant.api.calls import Callback, PathLike
-from accordant.api.certificates import read_certificate, safety_claims
-from accordant.api.overwriting import SCRIPT, may_write
 from accordant.api.result import Result, Views, Warnings, joined
-from accordant.api.upgrade_plan import plan_of
 from accordant.api.verdicts import Mode, Settings, previous_of
 from accordant.cache.store import Store
 from accordant.errors import UsageError
 from accordant.frontend import compile_within
 from accordant.interrupts import interruptible
 from accordant.model.system import Model
+from accordant.pipeline import calls
+from accordant.pipeline.calls import Callback, PathLike
+from accordant.pipeline.certificates import read_certificate, safety_claims
+from accordant.pipeline.overwriting import SCRIPT, may_write
+from accordant.pipeline.upgrade_plan import plan_of
 from accordant.proofcheck.certificate import Refused
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import SPEC, Checked, check_certificate, label

@@ -58,8 +58,8 @@ def _found(
     module: Module, model: Model, plan: Plan, claims: Collection[str], seconds: float
 ) -> tuple[Violation, Schedule] | None:
     """Return what breaks one of the claims in a cluster of the plan, as the code has taken it."""
-    from accordant.api.schedules import schedule_of
     from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+    from accordant.pipeline.schedules import schedule_of
 
     if plan.constants or plan.faults != PRESETS["default"] or not claims:
         return None  # an execution may have other constants, and any faults

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from accordant.api import calls
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
 from accordant.modelcheck.linearizability.slots import MOST_OPERATIONS, OPERATIONS, with_slots
+from accordant.pipeline import calls
 
 
 def with_operations(

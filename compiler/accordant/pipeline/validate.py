@@ -8,14 +8,14 @@ from pathlib import Path
 from typing import Literal
 
 from accordant import library
-from accordant.api import calls
-from accordant.api.calls import Callback, PathLike
-from accordant.api.module_source import ModuleSource, NotGenerated, read_module, spec_of
 from accordant.api.result import Result, Views, Warnings
-from accordant.api.unread_parts import compare
-from accordant.api.validation import validated
 from accordant.api.verdicts import previous_of
 from accordant.frontend import Compiled
+from accordant.pipeline import calls
+from accordant.pipeline.calls import Callback, PathLike
+from accordant.pipeline.module_source import ModuleSource, NotGenerated, read_module, spec_of
+from accordant.pipeline.unread_parts import compare
+from accordant.pipeline.validator_run import validated
 from accordant.report.ci.validation import of_checks
 from accordant.report.json.validation import validation_data
 from accordant.report.text.validation import text_report, verdict

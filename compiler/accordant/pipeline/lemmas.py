@@ -28,9 +28,9 @@ from accordant.model.system import Model
 from accordant.modelcheck.background import Beside
 from accordant.modelcheck.confirm import confirm_step, confirmed
 from accordant.modelcheck.needs import counterexample_sizes
+from accordant.pipeline.claims import Progress, VerifyOptions, verify
 from accordant.prove.linearizable import Tell, with_objects
 from accordant.prove.unfinished import report_in_time
-from accordant.prove.verify import Progress, VerifyOptions, verify
 from accordant.report.text.infer import notes
 from accordant.verdict import (
     Counterexample,

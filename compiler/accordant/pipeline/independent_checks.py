@@ -7,9 +7,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from accordant.api.calls import Call, processes
-from accordant.api.certificates import missing, write_certificate
-from accordant.api.interpreted import Interpreted, interpret, interpret_upgrade
 from accordant.api.result import Views, outcomes_of, part_of
 from accordant.api.verdicts import Settings, VerifyResult
 from accordant.cache import Cache
@@ -18,6 +15,9 @@ from accordant.certify.writing import certify
 from accordant.errors import InternalError
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
+from accordant.pipeline.calls import Call, processes
+from accordant.pipeline.certificates import missing, write_certificate
+from accordant.pipeline.interpreted import Interpreted, interpret, interpret_upgrade
 from accordant.proofcheck.certificate import Certificate, Refused
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import Checked
@@ -29,7 +29,7 @@ from accordant.report.text import rechecks as wording
 from accordant.verdict import Report
 
 if TYPE_CHECKING:
-    from accordant.api.upgrade_verdicts import Checked as Upgrade
+    from accordant.pipeline.upgrade_verdicts import Checked as Upgrade
 
 
 class Contradicted(InternalError):

@@ -20,14 +20,14 @@ from accordant_runtime.load import load, locate
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.versions import upgrades
 
-from accordant.api.upgrade_plan import Plan, plan_of
 from accordant.api.verdicts import MODES, Mode, Settings
-from accordant.api.versions import previous
 from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.emit.upgrades import legacy_hash
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
+from accordant.pipeline.upgrade_plan import Plan, plan_of
+from accordant.pipeline.upgrade_records import previous
 from accordant.upgrade import Composed, Incompatible, compose
 
 
