@@ -6,10 +6,10 @@ import re
 from pathlib import Path
 
 import pytest
+from accordant.conformance import Monitor
 from accordant.modelcheck.scenarios.search import decide
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
-from accordant_runtime.checking import Monitor
 from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import replay
 

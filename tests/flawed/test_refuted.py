@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 from accordant.cache import Cache
+from accordant.conformance import Monitor
 from accordant.model.system import Model
 from accordant.modelcheck.search import Search, SearchOptions
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import PropertyResult, Reachable
-from accordant_runtime.checking import Monitor
 from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import replay
 

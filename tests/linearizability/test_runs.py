@@ -9,9 +9,9 @@ from typing import Any
 
 import accordant as api
 import pytest
+from accordant.conformance import objects
 from accordant.pipeline.modules import module_of
 from accordant.pytest_plugin.fixtures import Runner
-from accordant_runtime.checking import objects
 from accordant_runtime.cluster import Driver
 from accordant_runtime.history.check import Bounds
 from accordant_runtime.host.trace import Trace

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from accordant.conformance import Monitor
 from accordant.frontend import compile_file
 from accordant.pipeline.modules import module_of
-from accordant_runtime.checking import Monitor
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 from accordant_runtime.step import Crash, Recover, Restart, Timeout

@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from accordant.conformance import Monitor
 from accordant.pipeline.claims import verify
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
-from accordant_runtime.checking import Monitor
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.schedule import dumps, loads

@@ -7,6 +7,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.finite.rigid import all_sets, rigid_structure, sized_carriers
 from accordant.finite.structure import Structure
@@ -19,7 +20,6 @@ from accordant.pipeline.modules import module_of
 from accordant.pipeline.schedules import schedule_of
 from accordant.report.text.executions import trace_text
 from accordant.verdict import Possible, Reachable, Unknown
-from accordant_runtime.checking import Monitor
 from accordant_runtime.codec import Codec
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster

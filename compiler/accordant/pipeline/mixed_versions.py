@@ -14,13 +14,13 @@ from hashlib import sha256
 from itertools import pairwise
 from pathlib import Path
 
-from accordant_runtime.checking.versions import incarnations
 from accordant_runtime.contract import Module
 from accordant_runtime.load import load, locate
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.versions import upgrades
 
 from accordant.api.verdicts import MODES, Mode, Settings
+from accordant.conformance.versions import incarnations
 from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.emit.upgrades import legacy_hash
