@@ -18,10 +18,10 @@ from pathlib import Path
 from typing import TypeVar
 
 from accordant import library
-from accordant.api.verdicts import Settings
+from accordant.api.calls import calling
 from accordant.emit import emit
 from accordant.frontend import compile_file
-from accordant.pipeline.calls import calling
+from accordant.options.settings import VerifySettings
 from accordant.pipeline.proof import prove
 from accordant.pipeline.validator_run import validated
 
@@ -39,7 +39,7 @@ def measure(spec: Path) -> tuple[float, float, str]:
     """Return the CPU times of the proof and of validation, and what went wrong."""
     one = compile_file(spec)
     source = emit(one.protocol, spec_path=spec.name, proved=False)
-    settings = Settings(timeout=_SECONDS, jobs=1, cache=False)
+    settings = VerifySettings(timeout=_SECONDS, jobs=1, cache=False)
     with calling(None) as call:
         report, proof = timed(lambda: prove(one, settings, None, call, search=False))
         found, validation = timed(lambda: validated(source, one, _SECONDS, False, call))

@@ -53,7 +53,8 @@ def rooms() -> dict[str, frozenset[str]]:
     rows = [line.strip("|").split("|") for line in section.splitlines() if line.startswith("| `")]
     cells = {full(first.strip(" `")): last.strip() for first, *_, last in rows}
     clients = {full(name) for name in ("command", "editor", "pytest_plugin")}
-    groups = {"everything": {*cells, "accordant"}, "everything but its clients": {*cells} - clients}
+    below = {*cells} - clients - {full("api")}
+    groups = {"everything": {*cells, "accordant"}, "everything but `api` and its clients": below}
     return {
         name: frozenset(groups.get(may) or map(full, re.findall(r"`(\w+)`", may)))
         for name, may in cells.items()
@@ -182,6 +183,12 @@ def test_the_runtime_imports_nothing_from_the_compiler() -> None:
     found = reachable("accordant_runtime") | reachable(COMMON)
     assert "accordant_runtime.host.host" in found
     assert {name for name in found if within(name, "accordant")} == set()
+
+
+def test_reports_are_functions_of_documents_and_import_no_engine() -> None:
+    found = {room(name) for name in reachable("accordant.report") if not within(name, COMMON)}
+    allowed = {"report", "document", "diagnostics", "errors", "library", "version", "accordant"}
+    assert found <= set(map(full, allowed))
 
 
 def test_libraries_keep_to_their_rooms() -> None:

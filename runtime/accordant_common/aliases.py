@@ -69,18 +69,24 @@ _MOVES = {
         "fixtures bodies=runners collected=collection"
     ),
     ("accordant.command", "accordant.report.text"): (
-        "report=verify instances profile_text=profile undecided trace_places=deviations"
+        "report=verify instances profile_text=obligations undecided=obligations"
     ),
-    ("accordant.command", "accordant.report.json"): "report_data=verify",
+    ("accordant.command", "accordant.describe"): (
+        "report_data=verify trace_places=deviations diary=step_log"
+    ),
+    ("accordant.api", "accordant.api"): (
+        "verify=functions infer=functions explore=functions build=functions validate=functions "
+        "simulate=functions check_proof=functions check_trace=functions check_log=functions "
+        "result=results verdicts=results replay=results"
+    ),
     ("accordant.command", "accordant.report.ci"): (
         "outcomes=verify outcomes_of_runs=runs outcomes_of_torture=torture"
     ),
     ("accordant.command", "accordant.report.html"): (
-        "page_file=file diary=step_log verify_page=verify run_pages=runs trace_pages=traces"
+        "page_file=file verify_page=verify run_pages=runs trace_pages=torture"
     ),
-    ("accordant.tell", "accordant.report.text"): (
-        "narrate=executions picture=states scenario sequence=sequence_diagram"
-    ),
+    ("accordant.tell", "accordant.report.text"): "sequence=sequence_diagram",
+    ("accordant.tell", "accordant.describe"): "narrate=executions picture=states scenario",
     ("accordant.formats", "accordant.report.ci"): "annotations junit outcome sarif",
     ("accordant.page", "accordant.report.html"): "document executions write",
     ("accordant_runtime", "accordant_runtime.simulation"): (
@@ -96,7 +102,7 @@ _MOVES = {
     ("accordant_runtime", "accordant_common"): "texts=text_files processes old_names=aliases",
     ("accordant_runtime.host", "accordant_runtime.raft"): "administration",
     ("accordant_runtime.kv", "accordant_runtime.replicated"): (
-        "batch clock disk expirations pace parts slices submissions waiting"
+        "batch clock disk expirations pace parts=snapshot_files slices submissions waiting"
     ),
     ("accordant_runtime.crew", "accordant_common.workers"): (
         "share=pool bench=processes guest=dask_worker machines=dask_cluster local identity worker"
@@ -123,7 +129,7 @@ class _FormerPackage(ModuleType):
     def __call__(self, *arguments: object, **options: object) -> object:
         """Importing `accordant.infer` or `accordant.explore` must not hide those functions."""
         parent, _, name = self.__name__.rpartition(".")
-        present = import_module(f"{parent}.pipeline.{name}")
+        present = import_module(f"{parent}.api.functions")
         return getattr(present, name)(*arguments, **options)
 
 

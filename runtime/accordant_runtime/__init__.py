@@ -1,6 +1,6 @@
 """Runs generated modules: in the deterministic simulator, or as processes with durable storage.
 
-docs/api.md lists the public names. Each is imported on first use. The runtime imports nothing
+docs/commands.md lists the public names. Each is imported on first use. The runtime imports nothing
 from the compiler; the few names that it forwards from there need the compiler to be installed.
 """
 

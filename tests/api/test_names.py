@@ -1,5 +1,6 @@
 """Public names are documented, and former import paths keep working."""
 
+import dataclasses
 import inspect
 import re
 import subprocess
@@ -10,9 +11,11 @@ from pathlib import Path
 import accordant
 import accordant_runtime
 import pytest
+from accordant.conformance.logs.check import ATTEMPTS
+from accordant.options import settings
 from accordant_common.aliases import MOVED
 
-REFERENCE = (Path(__file__).parents[2] / "docs" / "api.md").read_text("utf-8")
+REFERENCE = (Path(__file__).parents[2] / "docs" / "commands.md").read_text("utf-8")
 
 
 @pytest.mark.parametrize("package", [accordant, accordant_runtime])
@@ -26,14 +29,31 @@ def test_every_public_name_exists_and_is_documented(package):
             assert issubclass(value, accordant.AccordantError)
 
 
-@pytest.mark.parametrize(
-    "name",
-    ["verify", "infer", "explore", "build", "validate", "simulate", "check_trace", "check_proof"],
-)
-def test_every_option_is_documented(name):
-    row = next(line for line in REFERENCE.splitlines() if line.startswith(f"| `{name}("))
-    options = set(inspect.signature(getattr(accordant, name)).parameters) - {"progress"}
-    assert set(re.findall(r"(\w+)(?:=[^,)]*)?[,)]", row.split("|")[1])) == options
+SETTINGS = {
+    "verify": settings.VerifySettings,
+    "check_proof": settings.CheckProofSettings,
+    "infer": settings.InferSettings,
+    "explore": settings.ExploreSettings,
+    "build": settings.BuildSettings,
+    "validate": settings.ValidateSettings,
+    "simulate": settings.SimulateSettings,
+    "check_trace": settings.TraceSettings,
+    "check_log": settings.LogSettings,
+}
+
+
+@pytest.mark.parametrize("name", SETTINGS)
+def test_the_keywords_and_their_defaults_are_the_declared_options(name):
+    _, *keywords = inspect.signature(getattr(accordant, name)).parameters.values()
+    defaults = {one.name: one.default for one in keywords if one.name != "progress"}
+    declared = {field.name for field in dataclasses.fields(SETTINGS[name])}
+    assert declared == defaults.keys() | ({"timeout"} if name == "simulate" else set())
+    required = {key: "x" for key, value in defaults.items() if value is inspect.Parameter.empty}
+    assert SETTINGS[name].of(defaults | required) == SETTINGS[name].of(required)
+
+
+def test_a_log_is_searched_as_long_as_by_default():
+    assert settings.LogSettings.search == ATTEMPTS
 
 
 def test_a_former_path_is_the_same_module():

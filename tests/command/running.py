@@ -12,6 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from accordant.command.main import main
+from accordant.describe.verify import verification
+from accordant.report import render
+from accordant.verdict import Report
 
 ROOT = Path(__file__).parents[2]
 ONCE = (Path(__file__).parent / "once.accord").read_text("utf-8")
@@ -47,6 +50,18 @@ def run(*arguments: str | Path) -> Result:
         code = main([str(argument) for argument in arguments])
     assert "Traceback" not in err.getvalue()
     return Result(code, out.getvalue(), err.getvalue())
+
+
+def assert_current(path: Path, text: str) -> None:
+    """Check a generated file; with ACCORDANT_UPDATE_GOLDENS=1, write it."""
+    if os.environ.get("ACCORDANT_UPDATE_GOLDENS") == "1":
+        path.write_text(text, "utf-8")
+    assert path.read_text("utf-8") == text, f"run with ACCORDANT_UPDATE_GOLDENS=1 to update {path}"
+
+
+def text_report(report: Report, path: str) -> str:
+    """Return what `verify` prints for a report."""
+    return render.text(verification(report, path))
 
 
 def environment(cache: Path) -> dict[str, str]:

@@ -13,13 +13,11 @@ from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
 from accordant.pipeline import lemmas as inferred
-from accordant.pipeline import proof
 from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.report.text.verify import text_report
 from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace
 
-from tests.command.running import ONCE, run
+from tests.command.running import ONCE, run, text_report
 from tests.infer.specimens import REGISTRATION
 
 QUICK = ("--jobs", "1", "--search", "0.2")
@@ -227,7 +225,7 @@ def test_verdicts_that_were_held_back_are_printed_on_interrupt(monkeypatch):
         tell(verify(one.model, VerifyOptions()).properties[0])
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(proof, "prove", interrupted)
+    monkeypatch.setattr("accordant.pipeline.verify.prove", interrupted)
     result = run("verify", spec(ONCE), "--no-cache")
     assert result.code == 130
     assert re.search(r"one_value +proved", result.out)

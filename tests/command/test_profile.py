@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 
+from accordant.describe.profile import profile_of
 from accordant.frontend import compile_file
 from accordant.prove.profile import claims_in
-from accordant.report.text.profile import profile_data, profile_lines
+from accordant.report.text.obligations import profile_lines
 from accordant.verdict import Obligation, ObligationResult, Profile, Profiled, Proved, Report
 
 from tests.command.running import ROOT, run
-from tests.command.test_documentation import VERIFY, keys
 
 
 def test_the_slowest_obligations_are_looked_at_again() -> None:
@@ -22,7 +22,7 @@ def test_the_slowest_obligations_are_looked_at_again() -> None:
     assert "quantifier instantiations: " in result.out
     (report,) = json.loads(run("verify", "once.accord", "--profile", "--json").out)
     profile = report["profile"]
-    assert set(profile) == keys(VERIFY, "a profile")
+    assert set(profile) == {"seconds", "actions", "claims", "slowest", "advice"}
     # Which of the six are the five slowest is a matter of chance.
     invariant = "what_is_told_is_kept"
     using = [one for one in profile["slowest"] if invariant in one["needed"]]
@@ -49,6 +49,8 @@ def test_what_would_help_is_said_where_it_is_worth_it() -> None:
         )
         slow = Profiled(obligation, seconds, 2, ("majorities_meet",), 30, applied, 3)
         profile = Profile(seconds, (slow,))
-        advice = profile_data(report, profile)["advice"]
+        advice = profile_of(report, profile).advice
         assert len(advice) == advised
-        assert ("suggestions" in "\n".join(profile_lines(report, profile))) == bool(advised)
+        assert ("suggestions" in "\n".join(profile_lines(profile_of(report, profile)))) == bool(
+            advised
+        )

@@ -9,11 +9,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from accordant.describe.torture import torture as torture_of
 from accordant.model.system import Model
 from accordant.pipeline import lemmas as found
 from accordant.pipeline import proof
 from accordant.report.html.document import ABSENT
-from accordant.report.html.traces import torture_part
+from accordant.report.html.torture import torture_part
 from accordant.testing import torture
 from accordant.verdict import Report, Result
 from accordant_runtime.history.check import Linearizable
@@ -105,7 +106,7 @@ def test_a_verdict_that_is_recalled_writes_the_same_page(
 ) -> None:
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "empty"))
     run("verify", "once.accord", "--report", "first.html")
-    monkeypatch.setattr(proof, "prove_all", None)  # nothing is verified any more
+    monkeypatch.setattr("accordant.pipeline.verify.verify", None)  # nothing is verified any more
     run("verify", "once.accord", "--report", "second.html")
     first, second = part("first.html"), part("second.html")
     assert {k for k in first if first[k] != second[k]} <= {"text", "figures", "summary"}
@@ -115,7 +116,7 @@ def test_a_verdict_that_is_recalled_writes_the_same_page(
 def test_a_place_that_cannot_be_written_is_told_before_the_work(
     place: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(proof, "compile_within", None)
+    monkeypatch.setattr("accordant.pipeline.verify.compile_within", None)
     told = run("verify", "--no-cache", "once.accord", "--report", place)
     assert told.code == 2
     assert told.err.startswith(f"accordant: --report: cannot write {place}: ")
@@ -225,22 +226,8 @@ def test_torture_shows_its_verdicts(tmp_path: Path) -> None:
     picture.write_text("<svg/>")
     result = torture.Result(acknowledged=3, wrong={"k": "nothing"}, history=Linearizable({}, 0))
     result.picture = picture
-    data: dict[str, Any] = {
-        "nodes": 3,
-        "seconds": 5.0,
-        "seed": 1,
-        "faults": {"kill": 1},
-        "operations": 9,
-        "unanswered": 1,
-        "acknowledged": 3,
-        "lost": {"k": "nothing"},
-        "stuck": None,
-        "history": "linearizable (1 key)",
-        "trace": None,
-        "steps": None,
-        "deaths": ["s2 died"],
-    }
-    page = torture_part(result, data, tmp_path, None, None)
+    result.history, result.deaths = Linearizable({"k": ()}, 0), ("s2 died",)
+    page = torture_part(torture_of(result, Path("raft.py"), "Raft", 1, tmp_path, None))
     assert [(claim.tone, claim.remarks[0]) for claim in page.claims] == [
         ("bad", "k: found nothing"),
         ("good", "linearizable (1 key)"),

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 from accordant.diagnostics import Source, Span
 from accordant.frontend import compile_file
-from accordant.report.text.verify import text_report
 from accordant.verdict import (
     FactProved,
     FactResult,
@@ -19,7 +18,7 @@ from accordant.verdict import (
     Unknown,
 )
 
-from tests.command.running import ASSERTING, ONCE, ROOT, run
+from tests.command.running import ASSERTING, ONCE, ROOT, run, text_report
 
 SPECS = Path(__file__).parent / "specs"
 

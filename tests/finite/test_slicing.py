@@ -6,12 +6,12 @@ import random
 from dataclasses import replace
 
 import pytest
+from accordant.describe.relevant import relevant
 from accordant.finite.evaluate import carrier, evaluate, table_rows
 from accordant.finite.slicing import slice_of
 from accordant.finite.successors import apply
 from accordant.model.term import BOOL
 from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.report.text.relevant import relevant
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_spec, compile_text

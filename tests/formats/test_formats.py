@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-import pytest
+from accordant.document.common import Located, Place
 from accordant.report.ci.annotations import annotate
 from accordant.report.ci.junit import junit
-from accordant.report.ci.outcome import Moment, Outcome, Place, read, written
+from accordant.report.ci.outcome import Outcome
 from accordant.report.ci.sarif import Rule, sarif
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -33,8 +33,8 @@ OUTCOMES = (
         STRANGE,
         Place("weird %20, name:1.accord", 4, 5, 6, 7),
         STRANGE,
-        (Moment(STRANGE), Moment("crash", Place("/elsewhere/b.accord", 1))),
-        (Moment("first here", Place("a.accord", 1, 2, 1, 9)),),
+        (Located(STRANGE, None), Located("crash", Place("/elsewhere/b.accord", 1))),
+        (Located("first here", Place("a.accord", 1, 2, 1, 9)),),
     ),
 )
 
@@ -68,7 +68,7 @@ def test_a_log_is_one_by_the_standard() -> None:
 
 def test_a_message_has_no_placeholders_or_links() -> None:
     text, escaped = r"{0} \[a](1)", r"{{0}} \\\[a\](1)"
-    outcome = Outcome("a.accord", "safety", "held", "failed", text, related=(Moment(text),))
+    outcome = Outcome("a.accord", "safety", "held", "failed", text, related=(Located(text, None),))
     (result,) = sarif_results(log(outcome))
     assert result["message"] == result["relatedLocations"][0]["message"] == {"text": escaped}
 
@@ -93,15 +93,10 @@ def test_an_annotation_says_where_and_how() -> None:
 @settings(max_examples=40)
 @given(st.text(st.characters(), max_size=20))
 def test_any_text_can_be_told(text: str) -> None:
-    outcome = Outcome(text, "safety", text, "failed", text, None, text, (Moment(text),))
+    outcome = Outcome(text, "safety", text, "failed", text, None, text, (Located(text, None),))
     (case,) = junit_cases(junit([outcome])).values()
     assert case == "failure"
     (result,) = sarif_results(log(outcome))
     json.dumps(result, ensure_ascii=False).encode()  # no half of a character
     ((level, _, _),) = annotated(annotate([outcome]))
     assert level == "error"
-
-
-@pytest.mark.parametrize("outcome", OUTCOMES, ids=lambda outcome: str(outcome.result))
-def test_outcomes_come_back_as_they_were(outcome: Outcome) -> None:
-    assert read(json.loads(json.dumps(written([outcome])))) == [outcome]

@@ -8,7 +8,7 @@ from typing import Any
 
 import accordant
 import pytest
-from accordant.api.verdicts import VerifyResult
+from accordant import VerifyResult
 from accordant.emit import emit
 from accordant.frontend import compile_file
 from accordant.modelcheck.linearizability.check import decide, instances

@@ -6,6 +6,7 @@ from itertools import islice
 from random import Random
 
 import pytest
+from accordant.describe.executions import counterexample_text
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.find import Options, find
@@ -17,7 +18,6 @@ from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, expl
 from accordant.modelcheck.scope import Scope
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.lemmas import extended
-from accordant.report.text.executions import counterexample_text
 from accordant.verdict import Refuted
 
 from benchmarks.scaling import KINDS, sizes, spec

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
+from accordant.document.proofs import Goal, Node
 from accordant.report.html.document import Document, GraphNode, NextStep, Part
 from accordant.report.html.proof import graph_of
 from accordant.report.html.write import html
@@ -61,19 +64,18 @@ def test_a_large_cyclic_graph_is_drawn_without_overlaps(tmp_path):
 
 def test_the_assertions_of_a_handler_share_a_node():
     def claim(name, kind, status, needs=(), open_=()):
-        fields = {"kind": kind, "inferred": False, "status": status, "text": ""}
-        return {"name": name, "needs": needs, "open": open_, **fields}
+        return Node(name, kind, False, status, "", list(needs), list(open_))
 
-    data = {
-        "failure": None,
-        "obligations": [{"kind": "assertion", "name": n, "action": "N.on_go"} for n in "ab"],
-        "graph": [
+    data = SimpleNamespace(
+        failure=None,
+        obligations=[Goal("assertion", name, "N.on_go", 0.0) for name in "ab"],
+        graph=[
             claim("safe", "safety", "blocked", ["a", "b"]),
             claim("a", "assertion", "proved", ["lemma"]),
             claim("b", "assertion", "open", ["a"], ["N.on_go"]),
             claim("lemma", "invariant", "proved"),
         ],
-    }
+    )
     assert [(n.name, n.status, n.needs) for n in graph_of(data, lambda name: None)] == [
         ("safe", "blocked", ("N.on_go: 2 asserts",)),
         ("N.on_go: 2 asserts", "open", ("lemma",)),

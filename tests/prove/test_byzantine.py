@@ -6,13 +6,13 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.describe.executions import trace_text
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.search import Search, SearchOptions
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.facts import prove_facts
-from accordant.report.text.executions import trace_text
 from accordant.verdict import FactProved, FactRefuted, Impossible, NotReached, Reachable
 
 RUMOURS = """\

@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 from accordant.conformance import Monitor
+from accordant.describe.executions import trace_text
 from accordant.emit import emit
 from accordant.finite.rigid import all_sets, rigid_structure, sized_carriers
 from accordant.finite.structure import Structure
@@ -18,7 +19,6 @@ from accordant.modelcheck.liveness.possible import decide
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.modules import module_of
 from accordant.pipeline.schedules import schedule_of
-from accordant.report.text.executions import trace_text
 from accordant.verdict import Possible, Reachable, Unknown
 from accordant_runtime.codec import Codec
 from accordant_runtime.load import load

@@ -6,7 +6,15 @@ from functools import cache
 from typing import Any
 
 from accordant.conformance import Monitor
+from accordant.describe.executions import (
+    counterexample_data,
+    counterexample_text,
+    trace_data,
+    trace_text,
+)
+from accordant.describe.scenario import scenario_text
 from accordant.diagnostics import Source
+from accordant.document.common import Execution
 from accordant.finite.successors import initial_structure, rigid_structure
 from accordant.frontend import compile_source
 from accordant.model.term import Sort
@@ -15,15 +23,9 @@ from accordant.pipeline.modules import module_of
 from accordant.pipeline.schedules import schedule_of
 from accordant.report.html.document import Change
 from accordant.report.html.executions import execution
-from accordant.report.text.executions import (
-    counterexample_data,
-    counterexample_text,
-    trace_data,
-    trace_text,
-)
-from accordant.report.text.scenario import scenario_text
 from accordant.verdict import Counterexample, Step, Trace
 from accordant_runtime.simulation.replay import replay as run
+from msgspec import convert
 
 SPEC = """\
 protocol Stock
@@ -77,7 +79,7 @@ def test_data_and_page_have_the_initial_value_of_each_entry() -> None:
     assert data["elements"] == {"Node": ["n1"]}
     assert data["initial"] == {"n1.used": "{}", "n1.stock[10]": "1", "n1.stock[-7]": "1"}
     assert data["final"]["variables"] == {"n1.stock[-7]": "-2", "n1.used": "{-7, 10}"}
-    page = execution(data, {}, title="", tone="bad")
+    page = execution(convert(data, Execution), {}, title="", tone="bad")
     assert page.steps[2].changes[0] == Change("n1.stock[-7]", "1", "-2")
 
 

@@ -7,6 +7,13 @@ import os
 from pathlib import Path
 
 import pytest
+from accordant.describe.executions import (
+    counterexample_data,
+    counterexample_text,
+    trace_data,
+    trace_diagram,
+    trace_text,
+)
 from accordant.finite.naming import Naming, prefixes
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import initial_structure, rigid_structure
@@ -14,13 +21,6 @@ from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
 from accordant.modelcheck.replay import replay
 from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.report.text.executions import (
-    counterexample_data,
-    counterexample_text,
-    trace_data,
-    trace_diagram,
-    trace_text,
-)
 from accordant.report.text.sequence_diagram import Event, diagram
 from accordant.verdict import Counterexample, Obligation, Reachable, Step, Trace
 

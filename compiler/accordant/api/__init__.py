@@ -1,1 +1,1 @@
-"""The Python API: each command of Accordant as a function that returns a typed result."""
+"""The Python API: each command as a function that runs its pipeline and returns a result."""

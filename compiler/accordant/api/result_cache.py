@@ -14,16 +14,19 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from accordant.api.result import Views, Warnings, outcomes_of
-from accordant.api.verdicts import Settings, VerifyResult
+from accordant_common.text_files import TextError, decode
+
+from accordant.api.results import VerifyResult, result_of
 from accordant.cache.keys import program_key
 from accordant.cache.store import Store
+from accordant.diagnostics import Source
 from accordant.native.build import compiler
+from accordant.options.settings import VerifySettings
+from accordant.pipeline.calls import Extras, Warnings
 from accordant.pipeline.earlier_specs import earlier_specs
 
 if TYPE_CHECKING:
-    from accordant.report.ci.outcome import Outcome
-    from accordant.report.html.document import Part
+    from accordant.document.common import Document
 
 _IRRELEVANT = frozenset({"jobs", "workers", "cache"})
 """Settings on which no verdict depends."""
@@ -32,7 +35,7 @@ _IRRELEVANT = frozenset({"jobs", "workers", "cache"})
 class ResultCache:
     """The stored results for some specs, as these are when it is created."""
 
-    def __init__(self, settings: Settings, paths: Iterable[Path]) -> None:
+    def __init__(self, settings: VerifySettings, paths: Iterable[Path]) -> None:
         self._settings = settings
         bypassed = (
             settings.only or settings.save_executions or settings.profile or settings.rechecks
@@ -49,23 +52,22 @@ class ResultCache:
         content = self._contents.get(path)
         return None if content is None else lookup(self._settings, path, content)
 
-    def store(self, result: VerifyResult) -> None:
+    def store(self, document: Document, extras: Extras) -> None:
         """Store a result, unless its spec has changed in the meantime."""
-        from accordant.report.ci.outcome import written
-
+        result = result_of(document, extras)
         content = self._contents.get(result.file)
         if content is None or content != _content(result.file):
             return
         imports = self._imports[result.file]
         if imports == _inputs(self._settings, result.file, content):
             warnings = result.warnings, getattr(result.warnings, "colored", "")
-            entry = json.dumps([result.text, result.data, warnings, written(outcomes_of(result))])
+            entry = json.dumps([result.text, result.data, warnings])
             key = _key(self._settings, result.file, content, imports)
             Store().write("reports", key, entry.encode())
 
 
 def lookup(
-    settings: Settings, path: Path, content: bytes, place: Path | None = None
+    settings: VerifySettings, path: Path, content: bytes, place: Path | None = None
 ) -> VerifyResult | None:
     """Return the stored result for a spec with this path and content, if there is one.
 
@@ -76,27 +78,17 @@ def lookup(
     )
     if entry is None:
         return None
-    text, data, warnings, stored = json.loads(entry)
+    text, data, rendered = json.loads(entry)
 
-    def outcomes() -> list[Outcome]:
-        from accordant.report.ci.outcome import read
+    def load() -> Document:
+        from accordant.document import schema
 
-        return read(stored)
+        return schema.decode(data)
 
-    def part() -> Part:
-        from accordant_common.text_files import decode
-
-        from accordant.report.html.verify import verify_part
-
-        return verify_part(data, text, decode(content))
-
-    return VerifyResult(
-        protocol=data["protocol"],
-        file=path,
-        status=data["status"],
-        warnings=Warnings(*warnings),
-        _views=Views(lambda: text, lambda: data, outcomes, part),
-    )
+    extras = Extras(Source(str(path), decode(content)), Warnings(*rendered), settings.details)
+    result = VerifyResult(data["protocol"], path, data["status"], extras.warnings, load, extras)
+    vars(result).update(text=text, data=data)
+    return result
 
 
 def _content(path: Path) -> bytes | None:
@@ -106,7 +98,7 @@ def _content(path: Path) -> bytes | None:
         return None
 
 
-def _inputs(settings: Settings, path: Path, content: bytes | None) -> list[str]:
+def _inputs(settings: VerifySettings, path: Path, content: bytes | None) -> list[str]:
     """Return the texts of the imports and earlier versions that a result depends on."""
     texts = _imports(path, content)
     for earlier in earlier_specs(settings, path, content):
@@ -119,8 +111,6 @@ def _imports(path: Path, content: bytes | None) -> list[str]:
     """Return the texts of the files that a spec imports. Most specs need no parser for that."""
     if content is None or not re.search(rb"\bimport\b", content.replace(b"\0", b"")):  # or UTF-16
         return []
-    from accordant_common.text_files import TextError, decode
-
     from accordant.check.imports import imported
     from accordant.syntax.parser import source_of
 
@@ -130,7 +120,7 @@ def _imports(path: Path, content: bytes | None) -> list[str]:
         return []
 
 
-def _key(settings: Settings, path: Path, content: bytes, imports: list[str]) -> str:
+def _key(settings: VerifySettings, path: Path, content: bytes, imports: list[str]) -> str:
     given = {
         name: repr(float(value) if value and name in ("timeout", "search") else value)
         for name, value in vars(settings).items()

@@ -1,48 +1,20 @@
-"""How the command line is read: a parser that says what was meant."""
+"""The command line's parser, which suggests corrections, and its options for settings."""
 
 from __future__ import annotations
 
 import argparse
-import math
 import re
 from collections.abc import Callable, Sequence
+from dataclasses import MISSING, fields
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any, NoReturn, TypeVar
 
 from accordant.errors import UsageError
+from accordant.options.kinds import CACHE, FLAG, positive, seconds, whole
+from accordant.options.settings import Settings
 from accordant.version import VERSION
 
-
-def whole(text: str) -> int:
-    """Parse an integer."""
-    try:
-        return int(text)
-    except ValueError:
-        raise argparse.ArgumentTypeError(f"`{text}` is not a whole number") from None
-
-
-def positive(text: str) -> int:
-    """Parse an integer of at least 1."""
-    value = whole(text)
-    if value < 1:
-        raise argparse.ArgumentTypeError("must be at least 1")
-    return value
-
-
-def seconds(text: str) -> float:
-    """Parse a duration above 0."""
-    return amount(text, "a number of seconds")
-
-
-def amount(text: str, what: str = "a number") -> float:
-    """Parse a finite number above 0."""
-    try:
-        value = float(text)
-    except ValueError:
-        value = math.nan
-    if not 0 < value < math.inf:
-        raise argparse.ArgumentTypeError(f"`{text}` is not {what} above 0")
-    return value
+_Settings = TypeVar("_Settings", bound=Settings)
 
 
 def _option(type_: Callable[[str], object], metavar: str) -> Callable[..., None]:
@@ -71,6 +43,37 @@ class Parser(argparse.ArgumentParser):
         """Add an option without a value."""
         self.add_argument(name, action="store_true", help=help)
 
+    def settings(self, *kinds: type[Settings]) -> None:
+        """Add an option for each field of some settings. The namespace has only those given."""
+        for one in {field.name: field for kind in kinds for field in fields(kind)}.values():
+            kind, help, default = one.metadata["kind"], one.metadata["help"], one.default
+            name = f"--{'no-' * (default is True)}{one.name.replace('_', '-')}"
+            how: dict[str, Any] = {"action": "store_false" if default else "store_true"}
+            if kind is CACHE:
+                self.flag(name, "do not read or write the cache")
+            if kind is not FLAG:
+                how = {"type": kind.parse, "metavar": kind.metavar, "choices": kind.choices}
+                how["action"] = "append" if kind.repeatable else "store"
+                how["required"] = default is MISSING
+            if isinstance(default, int | float | str | Path) and not isinstance(default, bool):
+                help += (
+                    f" (default {default:g})" if type(default) is float else f" (default {default})"
+                )
+            flags = one.metadata["flags"] or (name,)
+            self.add_argument(*flags, dest=one.name, default=argparse.SUPPRESS, help=help, **how)
+
+    def reports(self, *, html: bool) -> None:
+        """Add the options for the formats of a result."""
+        self.flag("--json", "print the result as JSON")
+        if html:
+            self.file("--report", "write the results as a self-contained HTML report")
+        self.file("--junit", "write the verdicts as JUnit XML")
+        self.file("--sarif", "write failures and warnings as SARIF 2.1.0")
+        on = "print GitHub pull request annotations (default: on in GitHub Actions)"
+        self.add_argument("--annotations", action="store_true", default=None, help=on)
+        off: dict[str, Any] = {"action": "store_false", "default": None, "dest": "annotations"}
+        self.add_argument("--no-annotations", **off, help="do not print annotations")
+
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         """Refuse here what is unknown: the parser of a command knows what it could be."""
         found, unknown = super().parse_known_args(args, namespace)
@@ -80,10 +83,16 @@ class Parser(argparse.ArgumentParser):
         return found, unknown
 
     def error(self, message: str) -> NoReturn:
-        """Raise `UsageError`, which `main` tells; argparse would end the process."""
+        """Raise `UsageError`, which `main` reports; argparse would end the process."""
         if match := re.fullmatch(r".*invalid choice: '?(.*?)'? \(choose from (.*)\)", message):
             message += _meant(match[1], re.findall(r"[\w-]+", match[2]))
         raise UsageError(f"{message}\nrun `{self.prog} --help` for usage")
+
+
+def settings_of(kind: type[_Settings], options: argparse.Namespace, **others: object) -> _Settings:
+    """Return the settings that a command line stands for; `others` replace some of its values."""
+    cache = {"cache": False} if getattr(options, "no_cache", False) else {}
+    return kind.of(vars(options) | cache | others)
 
 
 def check_text(options: argparse.Namespace) -> None:
@@ -114,13 +123,3 @@ class Version(argparse.Action):
         """Print the version."""
         print(f"accordant {VERSION}")
         parser.exit()
-
-
-def report_option(parser: argparse.ArgumentParser) -> None:
-    """Add `--report`."""
-    parser.add_argument(
-        "--report",
-        type=Path,
-        metavar="FILE",
-        help="write the results as a self-contained HTML report",
-    )

@@ -36,7 +36,7 @@ from accordant.command.arguments import check_text
 from accordant.command.cluster_options import DIRECTORY
 from accordant.command.console import color
 from accordant.errors import UsageError
-from accordant.pipeline.calls import sizes_of
+from accordant.options.kinds import sizes_of
 from accordant.pipeline.constants import constants_of
 
 STOPPED = 0

@@ -8,9 +8,10 @@ from pathlib import Path
 from typing import Final
 
 from accordant import library
-from accordant.command.arguments import Parser, amount, report_option, seconds
+from accordant.command.arguments import Parser
 from accordant.command.members_options import administration_options
-from accordant.command.publish import add_publishing
+from accordant.options.kinds import amount, seconds
+from accordant.options.settings import TIME_LIMIT
 
 DIRECTORY: Final = Path(".accordant", "cluster")
 """Where a cluster keeps its data, if it is not told where."""
@@ -315,12 +316,11 @@ def add_torture(
     )
     parser.flag("--no-trace", "skip trace recording and trace validation")
     parser.add_argument(
+        "--timeout",
         "--check-seconds",
         type=seconds,
-        metavar="S",
-        help="time limit for trace validation (default: none)",
+        metavar="SECONDS",
+        help=f"{TIME_LIMIT} (default: none)",
     )
-    parser.flag("--json", "print the result as JSON")
-    report_option(parser)
-    add_publishing(parser)
+    parser.reports(html=True)
     parser.set_defaults(run=run)

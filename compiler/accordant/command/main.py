@@ -1,7 +1,7 @@
 """`accordant`: the command line.
 
 Exit codes are the same for every command: 0 what was asked for is so, 1 it is not (a property
-is refuted, a simulation met a violation), 2 a mistake in the input (a spec, a file, an option),
+is refuted, a simulation met a violation), 2 an error in the input (a spec, a file, an option),
 3 unknown (out of time). Results go to standard output, diagnostics and progress to standard
 error. docs/commands.md describes it all.
 
@@ -18,6 +18,7 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
+from accordant.api.calls import check_cache_limit, rare_collections
 from accordant.command.console import color
 from accordant.command.options import command_line
 from accordant.command.publish import run_published
@@ -25,15 +26,14 @@ from accordant.deadline import OutOfTime, last_resort
 from accordant.diagnostics import SpecError
 from accordant.errors import InternalError, UsageError
 from accordant.interrupts import INTERRUPTED, end_now
-from accordant.pipeline.calls import check_cache_limit, rare_collections
 
-INPUT_MISTAKE = 2
+INPUT_ERROR = 2
 UNKNOWN = 3
 PIPE_CLOSED = 141
 INTERNAL = 70
 
-MOST_MISTAKES = 20
-"""How many mistakes of a file are shown; who has more of them has other things to read first."""
+MOST_ERRORS = 20
+"""How many errors of a file are shown."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -57,7 +57,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             raise
         _discard_output()
         sys.stderr.write(f"accordant: {error}\n")
-        return INPUT_MISTAKE
+        return INPUT_ERROR
     except KeyboardInterrupt:
         sys.stderr.write("interrupted\n")
         return INTERRUPTED
@@ -89,14 +89,14 @@ def _run(arguments: Sequence[str] | None) -> int:
     except SpecError as error:
         from accordant.diagnostics.render import render
 
-        sys.stderr.write(render(error.diagnostics, color=color(sys.stderr), most=MOST_MISTAKES))
-        if sys.stderr.isatty():  # programs read the last line, which counts the mistakes
+        sys.stderr.write(render(error.diagnostics, color=color(sys.stderr), most=MOST_ERRORS))
+        if sys.stderr.isatty():  # programs read the last line, which counts the errors
             first = error.diagnostics[0].code.value
             sys.stderr.write(f"run `accordant explain {first}` for details\n")
-        return INPUT_MISTAKE
+        return INPUT_ERROR
     except UsageError as error:
         sys.stderr.write(f"accordant: {error}\n")
-        return INPUT_MISTAKE
+        return INPUT_ERROR
     except OutOfTime as error:
         sys.stderr.write(f"unknown: {str(error) or 'the time limit was reached'}\n")
         return UNKNOWN

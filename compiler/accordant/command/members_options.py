@@ -6,7 +6,8 @@ import argparse
 from collections.abc import Callable
 from pathlib import Path
 
-from accordant.command.arguments import Parser, seconds
+from accordant.command.arguments import Parser
+from accordant.options.kinds import seconds
 
 _COMMANDS = (
     ("list", "show all nodes that are or were members"),

@@ -1,4 +1,4 @@
-"""What can be given to `accordant`: its commands, and the options of each.
+"""The commands of `accordant`. The options of the pipelines are in `options/settings.py`.
 
 A command is imported when it is run: a proof that comes from the cache need not wait for the
 simulator, nor a simulation for the solver.
@@ -10,25 +10,18 @@ import argparse
 from collections.abc import Callable
 from importlib import import_module
 from pathlib import Path
-
-from accordant_common.cpus import usable_cpus
+from typing import Any
 
 from accordant import library
-from accordant.command.arguments import Parser, Version, amount, positive, report_option
+from accordant.command.arguments import Parser, Version
 from accordant.command.cluster_options import (
     add_cluster,
     add_torture,
-    constants_option,
     override_options,
     recovery_options,
 )
-from accordant.command.infer_options import add_infer, add_inference
 from accordant.command.members_options import add_members
-from accordant.command.play_options import add_play
-from accordant.command.publish import add_publishing
-from accordant.command.validate_options import add_validate
-from accordant.command.workers import workers_option
-from accordant.modelcheck import LIVENESS_STATES
+from accordant.options import settings
 
 
 def lazily(module: str, function: str = "run") -> Callable[[argparse.Namespace], int]:
@@ -54,18 +47,11 @@ def command_line() -> argparse.ArgumentParser:
     parser.add_argument("--version", action=Version)
     commands = parser.add_subparsers(required=True, metavar="COMMAND", parser_class=Parser)
     _init_options(commands)
-    _verify_options(commands)
-    _check_proof_options(commands)
-    add_infer(commands, lazily("checks", "infer"))
-    _explore_options(commands)
+    _pipeline_options(commands)
     _step_options(commands)
-    _build_options(commands)
-    add_validate(commands, lazily("checks", "validate"))
-    _simulate_options(commands)
     _show_options(commands)
     _node_options(commands)
     _certs_options(commands)
-    _check_trace_options(commands)
     _format_options(commands)
     _explain_options(commands)
     _cache_options(commands)
@@ -77,8 +63,17 @@ def command_line() -> argparse.ArgumentParser:
     return parser
 
 
-def _verify_options(commands: argparse._SubParsersAction[Parser]) -> None:
-    parser = commands.add_parser(
+def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
+    """Add the commands that run a pipeline. Their options are the fields of its settings."""
+
+    def add(name: str, kinds: list[type[settings.Settings]], html: bool, **texts: Any) -> Parser:
+        parser = commands.add_parser(name, **texts)
+        parser.settings(*kinds)
+        parser.reports(html=html)
+        parser.set_defaults(run=lazily("checks", name.replace("-", "_")))
+        return parser
+
+    add(
         "verify",
         help="prove safety with an SMT solver and inductive invariants; model check liveness",
         description=(
@@ -87,45 +82,10 @@ def _verify_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "checked in small instances. Exit code 0: all checks passed; 1: a check failed; 2: "
             "invalid input; 3: unknown; 4: the spec has nothing to check."
         ),
-    )
-    parser.add_argument("files", nargs="+", type=library.spec, metavar="SPEC")
-    parser.add_argument(
-        "--only",
-        action="append",
-        default=[],
-        metavar="NAME",
-        help="check only this property, fact, scenario or action (repeatable)",
-    )
-    _proof_options(parser)
-    parser.seconds(
-        "--search",
-        "time limit of the counterexample search (default: as long as inference may take, and "
-        "without inference 60 per unproved property)",
-    )
-    parser.count(
-        "--counterexamples", "show up to N different counterexamples per property (default 1)", 1
-    )
-    parser.flag("--profile", "prove without the cache, and report where the solver spends its time")
-    parser.flag(
-        "--details", "if the proof fails, print all verdicts and whole states, not a summary"
-    )
-    parser.flag(
-        "--check", "check the verdicts again, with the independent proof checker and interpreter"
-    )
-    parser.file("--certificate", "check the proof, and write its certificate for `check-proof`")
-    add_inference(parser)
-    parser.integer("--seed", "the solver's random seed (default 0)", 0)
-    parser.flag("--json", "print the report as JSON")
-    report_option(parser)
-    parser.directory(
-        "--save-executions", "save each execution found as a schedule for `simulate --replay`"
-    )
-    add_publishing(parser)
-    parser.set_defaults(run=lazily("checks", "verify"))
-
-
-def _check_proof_options(commands: argparse._SubParsersAction[Parser]) -> None:
-    parser = commands.add_parser(
+        kinds=[settings.VerifySettings],
+        html=True,
+    ).add_argument("files", nargs="+", type=library.spec, metavar="SPEC")
+    add(
         "check-proof",
         help="check a proof certificate with the independent proof checker",
         description=(
@@ -133,25 +93,20 @@ def _check_proof_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "otherwise with Z3. Exit code 0: all obligations are confirmed; 1: one is rejected; "
             "2: invalid input; 3: one is undecided; 4: the spec has no safety claim."
         ),
-    )
-    parser.add_argument("file", type=Path, metavar="FILE")
-    parser.add_argument("--spec", type=library.spec, required=True, metavar="SPEC")
-    _upgrade_options(
-        parser,
-        "check the upgrade from this version",
-        "require this kind of upgrade (default: any)",
-    )
-    parser.directory("--smtlib", "write an SMT-LIB script for each obligation")
-    parser.seconds("--timeout", "time limit (default 300)", 300.0)
-    _jobs_option(parser, "number of solver processes")
-    _caching_options(parser)
-    parser.flag("--json", "print the result as JSON")
-    add_publishing(parser)
-    parser.set_defaults(run=lazily("checks", "check_proof"))
-
-
-def _explore_options(commands: argparse._SubParsersAction[Parser]) -> None:
-    parser = commands.add_parser(
+        kinds=[settings.CheckProofSettings],
+        html=False,
+    ).add_argument("file", type=Path, metavar="FILE")
+    add(
+        "infer",
+        help="infer the inductive invariants that a proof needs",
+        description=(
+            "Infer inductive invariants that prove the safety properties for any number of nodes, "
+            "and print them as declarations. Exit code 0: proved; 2: invalid input; 3: not proved."
+        ),
+        kinds=[settings.InferSettings],
+        html=False,
+    ).add_argument("file", type=Path, metavar="FILE")
+    add(
         "explore",
         help="explicit-state model checking of small instances",
         description=(
@@ -159,91 +114,10 @@ def _explore_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "is violated. Exit code 0: no violation; 1: a violation, or no initial state; 2: "
             "invalid input; 3: the search is incomplete, or a claim could not fail in it."
         ),
-    )
-    parser.add_argument("file", type=library.spec, metavar="SPEC")
-    parser.add_argument(
-        "--size",
-        default="",
-        metavar="NAME=N,…",
-        help="numbers of nodes and values, int=N for integers from -N to N, and list=N for lists "
-        "of up to N elements; those that are left out keep growing",
-    )
-    parser.seconds("--time", "time limit (default 60, or none with --size)")
-    parser.add_argument(
-        "--memory",
-        type=amount,
-        default=4.0,
-        metavar="GB",
-        help="memory limit for states (default 4); the queue then spills to a file",
-    )
-    parser.add_argument(
-        "--no-symmetry",
-        "--all-names",
-        dest="all_names",
-        action="store_true",
-        help="turn off symmetry reduction",
-    )
-    workers_option(parser, "instances")
-    parser.flag("--json", "print the result as JSON")
-    report_option(parser)
-    parser.directory(
-        "--save-executions", "save the counterexample as a schedule for `simulate --replay`"
-    )
-    parser.flag("--resume", "continue from the checkpoint of an interrupted or timed-out search")
-    add_publishing(parser)
-    parser.set_defaults(run=lazily("checks", "explore"))
-
-
-def _upgrade_options(parser: Parser, purpose: str, mode: str) -> None:
-    parser.add_argument(
-        "--from",
-        dest="previous",
-        action="append",
-        default=[],
-        type=library.spec,
-        metavar="OLD",
-        help=f"{purpose}: a spec, or a module whose spec is unchanged (repeatable, oldest first)",
-    )
-    parser.add_argument("--mode", choices=("stop", "rolling", "rollback"), help=mode)
-
-
-def _proof_options(parser: Parser) -> None:
-    _upgrade_options(
-        parser,
-        "prove the upgrade from this version",
-        "require this kind of upgrade and check no other (default: check all)",
-    )
-    parser.seconds("--timeout", "time limit per spec (default 300)", 300.0)
-    parser.count(
-        "--liveness-states",
-        f"check liveness in up to N states per instance (default {LIVENESS_STATES})",
-        LIVENESS_STATES,
-    )
-    parser.add_argument(
-        "--size",
-        default="",
-        metavar="NAME=N,…",
-        help="fix numbers of nodes and values, and values of parameters, in the instances for "
-        "liveness and linearizability",
-    )
-    _jobs_option(parser, "number of solver processes")
-    workers_option(parser, "obligations")
-    _caching_options(parser)
-
-
-def _caching_options(parser: Parser) -> None:
-    parser.flag("--no-cache", "do not read or write the cache")
-    parser.directory(
-        "--cache", "the cache directory (default: ACCORDANT_CACHE, or the user's cache directory)"
-    )
-
-
-def _jobs_option(parser: Parser, what: str) -> None:
-    parser.count("--jobs", f"{what} (default: one per core)", usable_cpus())
-
-
-def _build_options(commands: argparse._SubParsersAction[Parser]) -> None:
-    parser = commands.add_parser(
+        kinds=[settings.ExploreSettings],
+        html=True,
+    ).add_argument("file", type=library.spec, metavar="SPEC")
+    add(
         "build",
         help="verify specs and generate their Python modules",
         description=(
@@ -252,23 +126,21 @@ def _build_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "Unproved specs are refused. If only a model-checked claim is undecided, the module is "
             "written, its header names the claim, and the exit code is 3."
         ),
-    )
-    parser.add_argument("files", nargs="+", type=library.spec, metavar="SPEC")
-    parser.directory("--output", "output directory (default: generated)", Path("generated"))
-    parser.flag("--unproved", "skip verification and validation; the module's header records this")
-    parser.flag("--check", "write nothing; fail if a module is out of date")
-    parser.flag("--json", "print the results as JSON")
-    _proof_options(parser)
-    add_publishing(parser)
-    parser.set_defaults(run=lazily("checks", "build"))
-
-
-def _safety_only(parser: Parser) -> None:
-    parser.flag("--safety-only", "evaluate safety properties, not invariants")
-
-
-def _simulate_options(commands: argparse._SubParsersAction[Parser]) -> None:
-    parser = commands.add_parser(
+        kinds=[settings.BuildSettings],
+        html=False,
+    ).add_argument("files", nargs="+", type=library.spec, metavar="SPEC")
+    add(
+        "validate",
+        help="translation validation: prove that a generated module implements its spec",
+        description=(
+            "Translation validation: execute each handler of a generated module symbolically, and "
+            "prove with an SMT solver that it takes a step of the spec's model. Exit code 0: "
+            "validated; 1: the code differs from the model; 2: invalid input; 3: unknown."
+        ),
+        kinds=[settings.ValidateSettings],
+        html=False,
+    ).add_argument("files", nargs="+", type=library.module, metavar="MODULE")
+    add(
         "simulate",
         help="run a generated module in the deterministic simulator, with fault injection",
         description=(
@@ -277,56 +149,27 @@ def _simulate_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "no violation; 1: a violation; 2: invalid input; 3: undecided; "
             "4: no handler ran."
         ),
-    )
-    parser.add_argument("module", type=library.module, metavar="MODULE")
-    parser.add_argument(
-        "--nodes",
-        default="",
-        metavar="ROLE=N,…",
-        help="number of nodes per role, and parameter values",
-    )
-    constants_option(parser, "random for each seed")
-    parser.count("--seeds", "number of seeds to run (default 100)", 100)
-    parser.count("--steps", "handler steps per seed (default 200)", 200)
-    parser.integer("--first-seed", "the first seed (default 0)", 0)
-    parser.add_argument(
-        "--check",
-        choices=("every", "end", "off"),
-        default="every",
-        help=(
-            "when to evaluate properties: after every step or at the end; `off` also skips "
-            "conformance checking"
+        kinds=[settings.SimulateSettings],
+        html=True,
+    ).add_argument("module", type=library.module, metavar="MODULE")
+    add(
+        "check-trace",
+        help="trace validation: check a recorded run against the model",
+        description=(
+            "Trace validation: merge the traces of all nodes into one execution, and check that "
+            "every step conforms to the model. For the log of another program, search for an "
+            "execution that explains it. Exit code 0: all steps conform; 1: a step does not "
+            "conform, or a property is violated; 2: invalid input; 3: unknown."
         ),
+        kinds=[settings.TraceSettings, settings.LogSettings],
+        html=True,
+    ).add_argument(
+        "files",
+        type=Path,
+        nargs="+",
+        metavar="LOG",
+        help="the directory that contains the traces; or log files, or directories with logs",
     )
-    _safety_only(parser)
-    parser.add_argument(
-        "--faults",
-        choices=("all", "none"),
-        default="all",
-        help="inject every kind of fault, or none (default all)",
-    )
-    _jobs_option(parser, "number of parallel processes")
-    workers_option(parser, "seeds")
-    parser.add_argument(
-        "--spec",
-        type=library.spec,
-        metavar="SPEC",
-        help="the spec (default: the path recorded in the module)",
-    )
-    _upgrade_options(
-        parser,
-        "start the nodes in this version, and upgrade them during each run",
-        "the kind of upgrade (default: the most that was proved, else rolling)",
-    )
-    add_play(parser)
-    parser.file("--replay", "replay this schedule instead of running seeds")
-    parser.file(
-        "--save", "where to write the shrunk schedule of a violation (default: violation-SEED.json)"
-    )
-    parser.flag("--json", "print the result as JSON")
-    report_option(parser)
-    add_publishing(parser)
-    parser.set_defaults(run=lazily("checks", "simulate"))
 
 
 def _show_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -429,56 +272,6 @@ def _certs_options(commands: argparse._SubParsersAction[Parser]) -> None:
             )
         kind.count("--days", "validity period in days (default 3650)", 3650)
     parser.set_defaults(run=lazily("certs"))
-
-
-def _check_trace_options(commands: argparse._SubParsersAction[Parser]) -> None:
-    parser = commands.add_parser(
-        "check-trace",
-        help="trace validation: check a recorded run against the model",
-        description=(
-            "Trace validation: merge the traces of all nodes into one execution, and check that "
-            "every step conforms to the model. For the log of another program, search for an "
-            "execution that explains it. Exit code 0: all steps conform; 1: a step does not "
-            "conform, or a property is violated; 2: invalid input; 3: unknown."
-        ),
-    )
-    parser.add_argument(
-        "files",
-        type=Path,
-        nargs="+",
-        metavar="LOG",
-        help="the directory that contains the traces; or log files, or directories with logs",
-    )
-    parser.add_argument("--spec", type=library.spec, required=True, metavar="SPEC")
-    parser.file("--module", "the module that the nodes ran (default: generated from the spec)")
-    _upgrade_options(
-        parser,
-        "an earlier version that nodes ran",
-        "the kind of upgrade to check against (default: the one that the traces show)",
-    )
-    parser.add_argument(
-        "--properties",
-        type=_properties,
-        default="never",
-        metavar="N",
-        help="also evaluate the properties, after every N steps or at the `end` (default `never`)",
-    )
-    _safety_only(parser)
-    for name, metavar, help in (
-        ("--nodes", "ROLE=NAME,…", "the nodes of a role or their number, and parameter values"),
-        ("--logged", "EVENT,…", "events that the program logs even if this log has none, or `all`"),
-    ):
-        parser.add_argument(name, action="append", metavar=metavar, help=f"for logs: {help}")
-    parser.add_argument(
-        "--map", metavar="FILE.py:FUNCTION", help="for logs: a function from a line to its events"
-    )
-    parser.file("--constants", "for logs: the values of constants, as for `simulate`")
-    parser.count("--search", "for logs: how many steps to try for one line (default 100000)")
-    parser.seconds("--timeout", "time limit")
-    parser.flag("--json", "print the result as JSON")
-    report_option(parser)
-    add_publishing(parser)
-    parser.set_defaults(run=lazily("checks", "check_trace"))
 
 
 def _init_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -597,7 +390,3 @@ def _bundled_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.add_argument("name", metavar="NAME")
     parser.add_argument("arguments", nargs=argparse.REMAINDER, metavar="…")
     parser.set_defaults(run=lazily("bundled", "run_example"))
-
-
-def _properties(text: str) -> int | str:
-    return text if text in ("end", "never") else positive(text)

@@ -8,9 +8,14 @@ from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
+from itertools import takewhile
+from typing import Any
 
-from accordant.api.result import EXIT_CODES, UNFINISHED, Progress, Result, outcomes_of, part_of
+from accordant.api.results import Progress, Result, outcomes_of, part_of
 from accordant.command.console import Silent, color, progress
+from accordant.deadline import OutOfTime
+from accordant.diagnostics import SpecError
+from accordant.document.status import EXIT_CODES, UNFINISHED
 from accordant.report.html.file import PageFile, page_file
 
 
@@ -33,12 +38,13 @@ class Output:
             self._bar(event.done, event.total, event.message, event.protocol)
         elif event.result.command == self._command:
             self._show(event.result)
-        else:  # the proof of what is built
-            self.publish(event.result)
+        elif self._publisher.wanted:  # the proof of what is built, which may claim nothing
+            self._publisher.add(one for one in outcomes_of(event.result) if one.rule != "claims")
 
     def _show(self, result: Result) -> None:
         if not self._json:
-            printed = 0 if self.unfinished is None else len(self.unfinished.text)
+            before = "" if self.unfinished is None else self.unfinished.text
+            printed = _shared_lines(before, result.text)
             gap = self._command == "verify" and self.results and self.unfinished is None
             self._bar.write(("\n" if gap else "") + result.text[printed:])
         if result.status == UNFINISHED:
@@ -59,25 +65,52 @@ class Output:
     def exit_code(self) -> int:
         """The exit code of the worst result."""
         statuses = {result.status for result in self.results}
-        return next(code for status, code in EXIT_CODES.items() if status in statuses)
+        worst = next(code for status, code in EXIT_CODES.items() if status in statuses)
+        return worst or max(result.exit_code for result in self.results)
+
+
+def _shared_lines(before: str, text: str) -> int:
+    """Return the length of the lines that both texts begin with: normally all of `before`."""
+    pairs = zip(before.splitlines(True), text.splitlines(True), strict=False)
+    return sum(len(line) for line, _ in takewhile(lambda pair: pair[0] == pair[1], pairs))
 
 
 @contextmanager
 def output(options: Namespace, command: str) -> Iterator[Output]:
     """Yield the callback for a command. What it has received is reported however the body ends."""
     as_json = getattr(options, "json", False)
-    with page_file(getattr(options, "report", None), command) as page:
-        with progress(command, enabled=not as_json) as bar:
-            shown = Output(options, command, page, bar)
-            try:
-                yield shown
-            except KeyboardInterrupt:
+    with (
+        page_file(getattr(options, "report", None), command) as page,
+        progress(command, enabled=not as_json) as bar,
+    ):
+        shown, failure = Output(options, command, page, bar), None
+        try:
+            yield shown
+        except BaseException as error:
+            failure = error
+            if isinstance(error, KeyboardInterrupt):
                 shown.publish(shown.unfinished)
-                raise
-            finally:
-                if as_json and command != "verify" and shown.results:
-                    data = [result.data for result in shown.results]
-                    several = command in ("build", "validate")
-                    bar.write(json.dumps(data if several else data[0], indent=2) + "\n")
-        if as_json and command == "verify":
-            print(json.dumps([result.data for result in shown.results], indent=2))
+            raise
+        finally:
+            if as_json:
+                print_json(options, command, [result.data for result in shown.results], failure)
+
+
+def print_json(
+    options: Namespace, command: str, documents: list[Any], failure: BaseException | None = None
+) -> None:
+    """Print the documents of a command. If it has none for a spec with errors, print one on these.
+
+    The list of `verify` is printed only if it is complete, or ends with the error.
+    """
+    if isinstance(failure, SpecError | OutOfTime) and (command == "verify" or not documents):
+        from accordant.describe.common import error
+        from accordant.document.schema import encode
+
+        given = vars(options)
+        first = given["files"][0] if "files" in given else given.get("file") or given["module"]
+        documents = [*documents, encode(error(failure, first))]
+    elif not documents or (failure is not None and command == "verify"):
+        return
+    several = command in ("verify", "build", "validate")
+    print(json.dumps(documents if several else documents[0], indent=2), flush=True)

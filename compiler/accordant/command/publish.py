@@ -1,8 +1,8 @@
 """Reports for other tools: JUnit's XML, SARIF, and annotations in a job of GitHub's.
 
-A command hands its outcomes to the `Publisher` among its options. What ends a command early, a
-mistake in a spec for example, is added here, and the reports are written whatever happens. They
-are begun before the command is: a file that can't be written is told at once, and a report of an
+A command hands its outcomes to the `Publisher` among its options. What ends a command early, an
+error in a spec for example, is added here, and the reports are written whatever happens. They
+are begun before the command is: an unwritable file is reported at once, and a report of an
 earlier run is not taken for that of one that was killed.
 """
 
@@ -24,29 +24,6 @@ if TYPE_CHECKING:  # most runs need none of this
     from accordant.report.ci.outcome import Outcome
 
 FORMATS = ("junit", "sarif")
-
-
-def add_publishing(parser: argparse.ArgumentParser) -> None:
-    """Add the options by which a command that gives verdicts reports them to other tools."""
-    parser.add_argument(
-        "--junit", type=Path, metavar="FILE", help="write the verdicts as JUnit XML"
-    )
-    parser.add_argument(
-        "--sarif", type=Path, metavar="FILE", help="write failures and warnings as SARIF 2.1.0"
-    )
-    parser.add_argument(
-        "--annotations",
-        action="store_true",
-        default=None,
-        help="print GitHub pull request annotations (default: on in GitHub Actions)",
-    )
-    parser.add_argument(
-        "--no-annotations",
-        action="store_false",
-        default=None,
-        dest="annotations",
-        help="do not print annotations",
-    )
 
 
 class Publisher:
@@ -98,7 +75,7 @@ class Publisher:
                 raise UsageError(f"--{name}: {path} is also the output of --{seen[place]}")
             seen[place] = name
         message = "the command did not finish"
-        unfinished = Outcome("accordant", "interrupted", "accordant", "mistake", message)
+        unfinished = Outcome("accordant", "interrupted", "accordant", "input error", message)
         self._write([unfinished], INTERRUPTED, beginning=True)
 
     def _write(self, outcomes: list[Outcome], exit_code: int, *, beginning: bool = False) -> None:
@@ -148,7 +125,7 @@ def run_published(run: Callable[[argparse.Namespace], int], options: argparse.Na
         publisher.add(outcomes)
         try:
             publisher.write(code)
-        except UsageError as other:  # what has ended the command is still to be told
+        except UsageError as other:  # what has ended the command is still to be reported
             sys.stderr.write(f"accordant: {other}\n")
         raise
     publisher.write(code)
@@ -160,18 +137,19 @@ def _ending(error: BaseException) -> tuple[int, Iterable[Outcome]]:
     from accordant.report.ci.outcome import Outcome
 
     match error:
-        case SpecError(diagnostics=diagnostics):
+        case SpecError():
+            from accordant.describe.common import diagnostics
             from accordant.report.ci.verify import of_diagnostics
 
-            return 2, of_diagnostics(diagnostics)
+            return 2, of_diagnostics(diagnostics(error.diagnostics))
         case KeyboardInterrupt():
             message = "interrupted: claims that are not listed are undecided"
-            ended = Outcome("accordant", "interrupted", "accordant", "mistake", message)
+            ended = Outcome("accordant", "interrupted", "accordant", "input error", message)
             return INTERRUPTED, [ended]
         case OutOfTime():
             return 3, [Outcome("accordant", "out_of_time", "accordant", "unknown", str(error))]
         case UsageError() | OSError():
-            return 2, [Outcome("accordant", "usage", "accordant", "mistake", str(error))]
+            return 2, [Outcome("accordant", "usage", "accordant", "input error", str(error))]
         case _:
             message = f"internal error: {InternalError.of(error)}"
-            return 70, [Outcome("accordant", "interrupted", "accordant", "mistake", message)]
+            return 70, [Outcome("accordant", "interrupted", "accordant", "input error", message)]

@@ -6,10 +6,10 @@ import argparse
 import sys
 from collections.abc import Iterator
 
+from accordant.describe.verify import cycles
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.model.text import show
-from accordant.report.text.undecided import cycles
 
 
 def run(options: argparse.Namespace) -> int:

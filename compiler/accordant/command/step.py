@@ -11,6 +11,10 @@ from contextlib import suppress
 
 from accordant import library
 from accordant.command.console import color
+from accordant.describe.clocks import readings
+from accordant.describe.executions import describe_step, trace_diagram, trace_text
+from accordant.describe.scenario import scenario_text
+from accordant.describe.states import Painter, added, changes
 from accordant.diagnostics import Code, Source, SpecError
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file, compile_source
@@ -19,11 +23,7 @@ from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scop
 from accordant.modelcheck.scenarios.search import decide
 from accordant.pipeline.explore import instance_sizes
 from accordant.pipeline.spec_file import replace_text
-from accordant.report.text.clocks import readings
-from accordant.report.text.executions import describe_step, trace_diagram, trace_text
 from accordant.report.text.plurals import plural
-from accordant.report.text.scenario import scenario_text
-from accordant.report.text.states import Painter, added, changes
 from accordant.verdict import Reachable
 
 _SHOWN = 30

@@ -4,22 +4,20 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-import json
 import signal
 import sys
 import time
-from collections.abc import Mapping
 from contextlib import ExitStack, suppress
 from dataclasses import replace
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from tempfile import mkdtemp
-from typing import TYPE_CHECKING, Any, assert_never
+from typing import TYPE_CHECKING, Any
 
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout, sizes
 from accordant_runtime.contract import Module
-from accordant_runtime.history.check import Illegal, Linearizable, Unknown, Verdict
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
@@ -28,32 +26,40 @@ from accordant_runtime.shared import SHARED
 from accordant.command.arguments import check_text
 from accordant.command.cluster import number_or_sizes
 from accordant.command.console import progress
+from accordant.command.output import print_json
 from accordant.conformance import CheckingError
 from accordant.conformance.recorded import TraceError, trace_files
-from accordant.conformance.trace import Conforms, Deviates, Unfinished
+from accordant.describe.torture import torture as torture_of
+from accordant.describe.trace import Witness, recorded_execution, trace_check
+from accordant.diagnostics import SpecError
+from accordant.document.runs import TraceCheck
+from accordant.document.schema import encode
+from accordant.document.status import EXIT_CODES
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_spec_of
 from accordant.pipeline.constants import constants_of
 from accordant.pipeline.mixed_versions import for_traces
 from accordant.pipeline.modules import module_of
-from accordant.report.html.document import Execution, Part
+from accordant.report import render
+from accordant.report.html.document import Execution, Spec
 from accordant.report.html.file import PageFile, page_file
-from accordant.report.text.plurals import plural
-from accordant.report.text.trace import verdict_lines
+from accordant.report.text.torture import torture_lines
 
 if TYPE_CHECKING:
     from accordant_runtime.history.operation import Operation
 
     from accordant.testing.torture import Result, TortureOptions
 
-EXITS: Mapping[str, int] = {"right": 0, "wrong": 1, "unknown": 3}
-_SHOWN = 5
-
 
 def run(options: argparse.Namespace) -> int:
     """Torture a cluster; return 0 if nothing is wrong, 1 if something is, 3 if that is unknown."""
     with page_file(options.report, "torture") as page:
-        return _run(options, page)
+        try:
+            return _run(options, page)
+        except SpecError as error:
+            if options.json:
+                print_json(options, "torture", [], error)
+            raise
 
 
 def _run(options: argparse.Namespace, page: PageFile) -> int:
@@ -66,7 +72,7 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
         _, newer = _module_and_spec(
             argparse.Namespace(**vars(options) | {"module": options.upgrade, "spec": None})
         )
-    execution = None
+    execution, check = None, None
     plan = _plan(module, options)
     directory = options.data or Path(mkdtemp(prefix="accordant-torture-"))
     try:
@@ -81,8 +87,11 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
                     f"{directory / name} would be overwritten; choose another directory"
                 )
         result = _torture(options, plan, directory, _is_random(module, options))
+        described = partial(
+            torture_of, result, options.module, module.PROTOCOL, plan.seed, directory
+        )
         if not options.json:
-            _print(result, plan, directory)
+            print(*torture_lines(described(None)), sep="\n")
             sys.stdout.flush()  # the check of the steps may take long
         if compiled is not None:
             checked = module_of(compiled.protocol)
@@ -91,7 +100,7 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
                 checked, compiled = for_traces(
                     files, newer, load(options.upgrade), old, properties=result.random
                 )
-            execution = _check_trace(result, checked, compiled, directory, options)
+            check, execution = _check_trace(result, checked, compiled, directory, options)
     except ClusterFailure as error:
         raise UsageError(str(error)) from None
     except (TraceError, CheckingError) as error:
@@ -100,33 +109,19 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
         if options.data is None:
             with suppress(OSError):  # it has data, mostly
                 directory.rmdir()
-    data = _data(result, plan, directory)
-    page.end(lambda: _part(result, data, directory, compiled, execution))
+    document, spec = described(check), compiled and Spec(compiled.source.path, compiled.source.text)
+    page.end(partial(render.part, document, "open", spec, execution))
     if options.publisher.wanted:
-        from accordant.report.ci.torture import of_torture
-
-        options.publisher.add(of_torture(str(options.module), result, compiled))
+        options.publisher.add(render.outcomes(document))
     if options.json:
-        print(json.dumps(data, indent=2))
+        print_json(options, "torture", [encode(document)])
     else:
-        print(f"torture: {result.outcome}")
-    return EXITS[result.outcome]
-
-
-def _part(
-    result: Result,
-    data: Mapping[str, Any],
-    directory: Path,
-    compiled: Compiled | None,
-    execution: Execution | None,
-) -> Part:
-    from accordant.report.html.traces import torture_part
-
-    return torture_part(result, data, directory, compiled, execution)
+        print(f"torture: {document.outcome}")
+    return EXIT_CODES[document.status]
 
 
 def _module_and_spec(options: argparse.Namespace) -> tuple[Module, Compiled | None]:
-    """Load the module, and compile the spec that its nodes' steps are held to."""
+    """Load the module, and compile the spec that its nodes' steps are checked against."""
     try:
         module = load(options.module)
     except LoadError as error:
@@ -235,103 +230,27 @@ def _log(directory: Path) -> Any:
 
 def _check_trace(
     result: Result, module: Module, compiled: Compiled, directory: Path, options: argparse.Namespace
-) -> Execution | None:
-    """Hold the nodes' steps to the model, beside which the code runs that it was built to.
-
-    Return some of the steps if they are for a page.
-    """
-    from accordant.report.html.traces import Witness, recorded_execution
+) -> tuple[TraceCheck | None, Execution | None]:
+    """Validate the nodes' traces. Return the verdict, and some steps if they are for a page."""
     from accordant.testing.torture import judge_trace
 
     began = time.monotonic()
     with progress("steps", enabled=not options.json) as advance:
 
-        def goes_on(steps: int, total: int) -> bool:
+        def continues(steps: int, total: int) -> bool:
             advance(steps, total, "steps")
-            limit = options.check_seconds
+            limit = options.timeout
             return limit is None or time.monotonic() - began < limit
 
         def judge(witness: Witness | None) -> None:
-            judge_trace(result, module, compiled.model, directory, goes_on, witness)
+            judge_trace(result, module, compiled.model, directory, continues, witness)
 
         seen = None if options.report is None else Witness()
         judge(seen)
-    if not options.json and result.trace is not None:
-        print(*verdict_lines(compiled, module, result.trace, time.monotonic() - began), sep="\n")
-    if seen is None or result.trace is None:
-        return None
-    return recorded_execution(compiled, result.trace, seen, judge)
-
-
-# --- telling ------------------------------------------------------------------------------------
-
-
-def _print(result: Result, plan: TortureOptions, directory: Path) -> None:
-    print(f"torture: {result.seconds:g} s, seed {plan.seed}, {result.nodes} nodes")
-    faults = ", ".join(f"{name} {count}" for name, count in result.faults.items())
-    print(f"  faults      {faults or 'none'}")
-    print(f"  operations  {result.operations:,}, {result.unanswered:,} of them without an answer")
-    found = result.acknowledged - len(result.wrong)
-    if result.stuck is not None:
-        print(f"  stuck       {result.stuck}")
-    elif not result.acknowledged and not result.random:
-        print("  writes      none acknowledged, so durability was not checked")
-    elif not result.random:
-        print(f"  writes      {result.acknowledged:,} acknowledged, {found:,} read back")
-    for key, there in list(result.wrong.items())[:_SHOWN]:
-        print(f"    lost      {key}: found {there}")
-    for death in result.deaths:
-        print(f"  died        {death}")
-    if not result.random:
-        print(f"  history     {_history(result.history)}")
-    if result.picture is not None:
-        print(f"    picture   {result.picture}")
-    print(f"  directory   {directory}")
-
-
-def _history(verdict: Verdict | None) -> str:
-    match verdict:
-        case None:
-            return "not decided"
-        case Linearizable(orders=orders):
-            return f"linearizable ({plural(len(orders), 'key')})"
-        case Illegal(part=part, window=window):
-            return f"not linearizable: {part}, {plural(len(window.operations), 'operation')}"
-        case Unknown(parts=parts, reached=reached):
-            return f"unknown: out of {reached}, {plural(len(parts), 'key')} undecided"
-        case _:
-            assert_never(verdict)
-
-
-def _data(result: Result, plan: TortureOptions, directory: Path) -> dict[str, Any]:
-    trace: str | None = None
-    match result.trace:
-        case None:
-            pass
-        case Conforms():
-            trace = "conforms"
-        case Deviates(kind=kind, name=name):
-            trace = f"deviates: {kind}: {name}"
-        case Unfinished():
-            trace = "unknown"
-        case _:
-            assert_never(result.trace)
-    return {
-        "outcome": result.outcome,
-        "seconds": result.seconds,
-        "seed": plan.seed,
-        "nodes": result.nodes,
-        "workload": "random" if result.random else "kv",
-        "faults": dict(result.faults),
-        "errors": dict(result.errors),
-        "operations": result.operations,
-        "unanswered": result.unanswered,
-        "acknowledged": result.acknowledged,
-        "lost": dict(result.wrong),
-        "stuck": result.stuck,
-        "deaths": list(result.deaths),
-        "history": _history(result.history),
-        "trace": trace,
-        "steps": None if result.trace is None else result.trace.steps,
-        "directory": str(directory),
-    }
+    if result.trace is None:
+        return None, None
+    seconds, traces = time.monotonic() - began, directory / "traces"
+    check = trace_check(compiled, module, result.trace, traces, seconds, properties=result.random)
+    if not options.json:
+        print(render.text(check), end="")
+    return check, seen and recorded_execution(compiled, result.trace, seen, judge)

@@ -25,7 +25,7 @@ from accordant_runtime.host.config import read_constants
 from accordant_runtime.load import load
 from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock
 
-from accordant.pipeline.calls import sizes_of
+from accordant.options.kinds import sizes_of
 
 
 class Order(msgspec.Struct, frozen=True):

@@ -1,4 +1,4 @@
-"""`accordant.check_log`: trace validation of another program's log against the model."""
+"""`check-trace` on logs: trace validation of another program's log against the model."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import runpy
 import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -24,33 +23,19 @@ from accordant_runtime.host.config import (
 from accordant_runtime.roster import ClusterError
 from accordant_runtime.shared import build_cluster, decode_shared
 
-from accordant import library
-from accordant.api.result import Views, joined
 from accordant.conformance import CheckingError
 from accordant.conformance.logs import check
 from accordant.conformance.logs.files import LogError, Mapper, Reader, Record, is_native
 from accordant.conformance.logs.nodes import Members
 from accordant.conformance.logs.rotation import listing
+from accordant.describe.logs import log_check
+from accordant.document.runs import LogCheck
 from accordant.errors import UsageError
 from accordant.frontend import compile_file
-from accordant.pipeline import calls
-from accordant.pipeline.calls import Callback, PathLike
-from accordant.pipeline.check_trace import TraceResult
+from accordant.options.kinds import path_of
+from accordant.options.settings import LogSettings
+from accordant.pipeline.calls import Call, Extras
 from accordant.pipeline.modules import module_of
-from accordant.report.ci.logs import log_outcomes
-from accordant.report.json.logs import log_data
-from accordant.report.text.logs import log_lines
-
-
-@dataclass(frozen=True, kw_only=True, repr=False, eq=False)
-class LogResult(TraceResult):
-    """The result of `check_log`. `steps` lines are explained.
-
-    `line` is the file and number of one that is not, and `allowed` is what could have stood there.
-    """
-
-    line: tuple[str, int] | None
-    allowed: tuple[str, ...]
 
 
 def is_recording(path: Path) -> bool:
@@ -61,76 +46,42 @@ def is_recording(path: Path) -> bool:
     return not logs or any(path.rglob("*.trace")) or any(map(is_native, logs))
 
 
-def check_log(
-    logs: PathLike | Iterable[PathLike] | Iterable[Mapping[str, Any]],
-    *,
-    spec: PathLike,
-    map: Mapper | str | None = None,
-    nodes: Mapping[str, int | Sequence[str]] | str | None = None,
-    constants: PathLike | None = None,
-    logged: Iterable[str] | str = (),
-    search: int = check.ATTEMPTS,
-    timeout: float | None = None,
-    progress: Callback | None = None,
-) -> LogResult:
-    """Check that some execution of the spec explains a program's log.
-
-    `logs` are files or directories, or the events themselves. `map` turns a line into events: a
-    function, or `FILE.py:FUNCTION`. `nodes` has the names or the number of each role's nodes, and
-    the parameters. `logged` names events that the program logs even if this log has none. `search`
-    is how many steps are tried for one line.
-    """
-    calls.check_limits(timeout=timeout)
-    calls.check_integers(1, search=search)
+def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
+    """Check that some execution of the spec explains files or directories of logs, or events."""
     if not isinstance(logs, Iterable | os.PathLike) or isinstance(logs, Mapping | bytes):
         raise UsageError(f"logs: {logs!r:.60} is neither a path nor a list of paths or events")
     given: list[Any] = [logs] if isinstance(logs, str | os.PathLike) else list(logs)
-    table = None if constants is None else calls.path_of("constants", constants)
-    with calls.calling(progress) as call:
-        one = compile_file(calls.path_of("spec", spec, library.spec))
-        call.begin(one.model.name)
-        began, module, reader = time.monotonic(), module_of(one.protocol), Reader(_mapper(map))
+    one, timeout = compile_file(settings.spec), settings.timeout
+    call.begin(one.model.name)
+    began, module, reader = time.monotonic(), module_of(one.protocol), Reader(_mapper(settings.map))
 
-        def goes_on(done: int, total: int) -> bool:
-            call.advance(done, total, "lines")
-            return timeout is None or time.monotonic() - began < timeout
+    def continues(done: int, total: int) -> bool:
+        call.advance(done, total, "lines")
+        return timeout is None or time.monotonic() - began < timeout
 
-        options = check.LogOptions(
-            partial(_cluster, module, table),
-            _nodes(nodes),
-            [part.strip() for text in _texts("logged", logged) for part in text.split(",")],
-            {role.type.name for role in one.protocol.roles if role.never_crashes},
-            search,
-            goes_on,
-        )
-        try:
-            verdict = check.check_log(one.model, module, reader, _records(reader, given), options)
-        except (LogError, CheckingError) as error:
-            raise UsageError(str(error)) from None
-        text = joined(log_lines(one.model, verdict, time.monotonic() - began))
-        data, line = log_data(one.model, verdict), verdict.line
-        name = "<events>" if isinstance(given[0], Mapping) else str(given[0])
-        outcomes = partial(log_outcomes, name, one.model.name, verdict, text)
-        return call.report(
-            LogResult(
-                protocol=module.PROTOCOL,
-                file=Path(one.source.path),
-                status=verdict.status,
-                steps=verdict.explained,
-                detail=data.get("detail", ""),
-                line=None if line is None else (line.source.file, line.source.line),
-                allowed=() if line is None else line.explanation.allowed,
-                warnings=joined(verdict.warnings),
-                _views=Views(lambda: text, lambda: data, outcomes),
-            )
-        )
+    options = check.LogOptions(
+        partial(_cluster, module, settings.constants),
+        _nodes(settings.nodes),
+        [part.strip() for text in _texts("logged", settings.logged) for part in text.split(",")],
+        {role.type.name for role in one.protocol.roles if role.never_crashes},
+        settings.search,
+        continues,
+    )
+    try:
+        verdict = check.check_log(one.model, module, reader, _records(reader, given), options)
+    except (LogError, CheckingError) as error:
+        raise UsageError(str(error)) from None
+    name = "<events>" if isinstance(given[0], Mapping) else str(given[0])
+    document = log_check(one, name, verdict, time.monotonic() - began)
+    call.report(document, Extras(warnings="".join(f"{line}\n" for line in verdict.warnings)))
+    return document
 
 
 def _records(reader: Reader, given: Sequence[Any]) -> Iterator[Record]:
     if all(isinstance(item, Mapping) for item in given):
         yield from reader.given("<events>", given)
         return
-    paths = [calls.path_of("logs", item) for item in given]
+    paths = [path_of("logs", item) for item in given]
     for path in paths:
         if path.is_dir() and not (own := listing([path])).files:
             others = "".join(f"\n  left out {file}: {why}" for file, why in own.left_out.items())

@@ -1,88 +1,41 @@
-"""`accordant.check_proof`: check a certificate. Nothing of the prover is imported."""
+"""`check-proof`: check a certificate. Nothing of the prover is imported."""
 
 from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Final, Literal
+from typing import Final
 
 from accordant_common.files import drafting
 
-from accordant import library
-from accordant.api.result import Result, Views, Warnings, joined
-from accordant.api.verdicts import Mode, Settings, previous_of
 from accordant.cache.store import Store
+from accordant.describe.common import spec_header
+from accordant.describe.independent_checks import checker
+from accordant.document.proofs import ProofCheck, Scripts
 from accordant.errors import UsageError
 from accordant.frontend import compile_within
 from accordant.interrupts import interruptible
 from accordant.model.system import Model
-from accordant.pipeline import calls
-from accordant.pipeline.calls import Callback, PathLike
+from accordant.options.settings import CheckProofSettings
+from accordant.pipeline.calls import Call, Extras, Warnings, processes
 from accordant.pipeline.certificates import read_certificate, safety_claims
 from accordant.pipeline.overwriting import SCRIPT, may_write
 from accordant.pipeline.upgrade_plan import plan_of
 from accordant.proofcheck.certificate import Refused
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import SPEC, Checked, check_certificate, label
-from accordant.report.ci.outcome import Outcome
-from accordant.report.ci.rechecks import of_checker
-from accordant.report.json.rechecks import checker_data
-from accordant.report.text.rechecks import proof_lines
 
 _SCRIPT_NAME: Final = re.compile(r"[0-9]{4,}-[\w-]*\.smt2")
 
 
-@dataclass(frozen=True)
-class Obligation:
-    """The proof checker's verdict on one obligation. `part` is `spec` or a mode of upgrading."""
-
-    part: str
-    name: str
-    status: Literal["confirmed", "undecided", "rejected"]
-    reason: str
-
-
-@dataclass(frozen=True, kw_only=True, repr=False, eq=False)
-class ProofResult(Result):
-    """The result of `check_proof`. `uncovered` are the claims that only `verify` checks."""
-
-    command = "check-proof"
-
-    status: Literal["confirmed", "undecided", "rejected", "nothing checked"]
-    solver: str
-    obligations: tuple[Obligation, ...]
-    uncovered: tuple[str, ...]
-
-
-def check_proof(
-    certificate: PathLike,
-    *,
-    spec: PathLike,
-    previous: PathLike | Iterable[PathLike] = (),
-    mode: Mode | None = None,
-    smtlib: PathLike | None = None,
-    timeout: float = 300.0,
-    jobs: int | None = None,
-    cache: bool | PathLike = True,
-    progress: Callback | None = None,
-) -> ProofResult:
-    """Check a certificate that `verify` wrote for a spec, and for its upgrade from `previous`.
-
-    `smtlib` is a directory for the script of each obligation. Raises `UsageError` if the
-    certificate is missing, damaged or for another spec, and `SpecError` for errors in the spec.
-    """
-    file, path = (
-        calls.path_of("certificate", certificate),
-        calls.path_of("spec", spec, library.spec),
-    )
-    folder = None if smtlib is None else calls.path_of("smtlib", smtlib)
-    settings = Settings(timeout=timeout, jobs=jobs, previous=previous_of(previous), mode=mode)
-    with calls.calling(progress, cache) as call, interruptible(give_up=None):
-        until, memory = time.monotonic() + timeout, None if cache is False else Store().confirmed
-        one = compile_within(path, timeout)
+def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCheck:
+    """Check a certificate for a spec and its upgrade."""
+    folder, until = settings.smtlib, time.monotonic() + settings.timeout
+    memory = None if settings.cache is False else Store().confirmed
+    with interruptible(give_up=None):
+        one = compile_within(settings.spec, settings.timeout)
         plan = plan_of(one, settings)
         call.begin(one.model.name, Warnings.of(one.warnings))
         try:
@@ -92,7 +45,7 @@ def check_proof(
             checked = check_certificate(
                 given,
                 one,
-                Options(until, calls.processes(jobs), memory, scripts=folder is not None),
+                Options(until, processes(settings.jobs), memory, scripts=folder is not None),
                 plan.old if plan else (),
                 plan.mode if plan else None,
                 lambda part, done, total: call.advance(done, total, f"checking the proof ({part})"),
@@ -104,44 +57,28 @@ def check_proof(
                 f"{file} is refused: {error}\n"
                 f"`accordant verify {arguments} --certificate FILE` writes a new certificate"
             ) from None
-        obligations = tuple(
-            Obligation(part, verdict.name, verdict.status, verdict.reason)
-            for part, verdicts in checked.parts.items()
-            for verdict in verdicts
-        )
-        status: Literal["confirmed", "undecided", "rejected", "nothing checked"]
-        status = checked.status
-        if status == "confirmed" and not (obligations and safety_claims(one)):
-            status = "nothing checked"  # the encoding has obligations of its own
-        uncovered = tuple(_uncovered(one.model))
-        data = {
-            "file": one.source.path,
-            "protocol": one.model.name,
-            "certificate": str(file),
-            **checker_data(checked),
-            "status": status,
-            "upgrades": [label(upgrade) for upgrade in given.upgrades],
-            "uncovered": list(uncovered),
-            "smtlib": folder and {"directory": str(folder), **_write_scripts(folder, checked)},
-        }
-
-        def outcomes() -> Iterator[Outcome]:
-            yield from of_checker(data, one.source.path)
-            if status == "nothing checked":
-                message = f"{one.model.name} has no safety claim"
-                yield Outcome(one.source.path, "claims", one.model.name, "unknown", message)
-
-        result = ProofResult(
-            protocol=one.model.name,
-            file=path,
-            status=status,
-            warnings=Warnings.of(one.warnings),
-            solver=checked.solver,
-            obligations=obligations,
-            uncovered=uncovered,
-            _views=Views(lambda: joined(proof_lines(data)), lambda: data, outcomes),
-        )
-        return call.report(result)
+    verdicts = [
+        (part, v.name, v.status, v.reason) for part, of in checked.parts.items() for v in of
+    ]
+    found = checker(checked)
+    # The encoding has obligations of its own.
+    vacuous = found.status == "confirmed" and not (verdicts and safety_claims(one))
+    document = ProofCheck(
+        **spec_header(one, "nothing checked" if vacuous else found.status),
+        certificate=str(file),
+        solver=found.solver,
+        solver_version=found.solver_version,
+        obligations=found.obligations,
+        confirmed=found.confirmed,
+        undecided=found.undecided,
+        rejected=found.rejected,
+        upgrades=[label(upgrade) for upgrade in given.upgrades],
+        uncovered=list(_uncovered(one.model)),
+        smtlib=None if folder is None else _write_scripts(folder, checked),
+    )
+    extras = Extras(warnings=Warnings.of(one.warnings), objects={"obligations": verdicts})
+    call.report(document, extras)
+    return document
 
 
 def _uncovered(model: Model) -> Iterator[str]:
@@ -165,8 +102,8 @@ def _prepare(folder: Path) -> list[Path]:
     return earlier
 
 
-def _write_scripts(folder: Path, checked: Checked) -> dict[str, int]:
-    """Replace the scripts in a directory. Return how many are written, and how many removed."""
+def _write_scripts(folder: Path, checked: Checked) -> Scripts:
+    """Replace the scripts in a directory."""
     titles = (
         (verdict.name if part == SPEC else f"{part}: {verdict.name}", verdict.script)
         for part, verdicts in checked.parts.items()
@@ -188,4 +125,4 @@ def _write_scripts(folder: Path, checked: Checked) -> dict[str, int]:
                 draft.commit()
     except OSError as error:
         raise UsageError(f"--smtlib: cannot write {path}: {error.strerror}") from None
-    return {"written": len(scripts), "removed": len(stale)}
+    return Scripts(str(folder), len(scripts), len(stale))

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
 
-from accordant.api.verdicts import Settings
+from accordant.options.settings import UpgradeSettings
 
 
-def earlier_specs(settings: Settings, path: Path, content: bytes | None) -> tuple[Path, ...]:
+def earlier_specs(settings: UpgradeSettings, path: Path, content: bytes | None) -> tuple[Path, ...]:
     """Return those of `--from`, or else of `upgrades from`. Most specs need no parser."""
     if settings.previous or content is None or b"upgrades" not in content.replace(b"\0", b""):
         return settings.previous
@@ -23,12 +21,3 @@ def earlier_specs(settings: Settings, path: Path, content: bytes | None) -> tupl
     except TextError:
         return ()
     return () if parsed is None else tuple(path.parent / line.path for line in parsed.previous)
-
-
-def checks_upgrade(settings: Settings, paths: Sequence[Path]) -> bool:
-    """Whether `verify` has an upgrade to check. `--only` selects claims of the spec alone."""
-    for path in () if settings.only else paths:
-        with suppress(OSError, ValueError):  # reported when the spec is compiled
-            if earlier_specs(settings, path, path.read_bytes()):
-                return True
-    return bool(settings.previous or settings.mode)

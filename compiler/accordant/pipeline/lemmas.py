@@ -1,7 +1,7 @@
-"""Found invariants beside a spec: its text with them, what is remembered, and the proof with them.
+"""The proof of a spec with inferred invariants, and the cache of these.
 
-A found invariant is a declaration of the language. The spec is compiled with it and verified like
-any other, so nothing that finding has done is trusted.
+An inferred invariant is a declaration of the language. The spec is compiled with it and verified
+like any other, so inference is not trusted.
 """
 
 from __future__ import annotations
@@ -267,7 +267,7 @@ def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: 
 def unfinished(one: Compiled, found: Found, attempt: Report) -> Inferred:
     """Return what is reported of a search that did not complete the proof."""
     return Inferred(
-        notes=tuple(notes(one, replace(found, open=None))),
+        notes=tuple(notes(found.reason, text_of(found.invariants) if found.invariants else "")),
         reason=found.reason or "the prover gave up",
         attempt=attempt,
         lemmas=tuple((d.name, d.text) for d in found.invariants),

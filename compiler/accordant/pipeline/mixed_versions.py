@@ -19,13 +19,13 @@ from accordant_runtime.load import load, locate
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.versions import upgrades
 
-from accordant.api.verdicts import MODES, Mode, Settings
 from accordant.conformance.versions import incarnations
 from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.emit.upgrades import legacy_hash
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
+from accordant.options.settings import MODES, Mode, UpgradeSettings
 from accordant.pipeline.upgrade_plan import Plan, plan_of
 from accordant.pipeline.upgrade_records import previous
 from accordant.upgrade import Composed, Incompatible, compose
@@ -46,7 +46,7 @@ class Mixed:
 
 def upgrade_of(new: Compiled, old: Sequence[Path], mode: Mode | None) -> Plan:
     """Return the upgrade that `--from` and `--mode` name, or else the spec's `upgrades from`."""
-    plan = plan_of(new, Settings(previous=tuple(old), mode=mode))
+    plan = plan_of(new, UpgradeSettings(previous=tuple(old), mode=mode))
     if plan is None:
         raise UsageError("name the earlier version with --from")
     return plan

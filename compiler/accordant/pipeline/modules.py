@@ -11,7 +11,7 @@ from accordant_runtime.contract import Module
 from accordant_runtime.load import load as load_file
 
 from accordant import library
-from accordant.pipeline.calls import PathLike, path_of
+from accordant.options.kinds import PathLike, path_of
 
 if TYPE_CHECKING:
     from accordant.check import checked

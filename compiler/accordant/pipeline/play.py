@@ -1,33 +1,34 @@
-"""`accordant.simulate(play=…)`: model-based testing of the user's own code."""
+"""`simulate --play`: model-based testing of the user's own code."""
 
 from __future__ import annotations
 
 import shlex
 import time
 from collections import Counter
-from collections.abc import Iterator, Mapping
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 from accordant_runtime.contract import Module
 from accordant_runtime.membership import by_role, make_cluster, parameters
-from accordant_runtime.schedule import Schedule, dumps
+from accordant_runtime.schedule import Schedule
 from accordant_runtime.step import Start
 
-from accordant.api.result import Views, joined
 from accordant.conformance.coverage import Coverage, handlers, unfired
+from accordant.describe import common
+from accordant.describe.simulate import encoded, listing, retry
+from accordant.describe.simulate import found as violation_of
+from accordant.document import runs
 from accordant.model.system import Model
-from accordant.pipeline.calls import Call
-from accordant.pipeline.overwriting import schedule_path
-from accordant.pipeline.replay import SimulateResult, read_schedule
+from accordant.options.settings import SimulateSettings
+from accordant.pipeline.calls import Call, Extras
+from accordant.pipeline.replay import read_schedule, save_schedule
 from accordant.pipeline.schedules import schedule_of
-from accordant.report.ci.outcome import Outcome
-from accordant.report.text.play import PlayReport, play_data, play_lines
 from accordant.report.text.plurals import plural
-from accordant.report.text.simulate import step_lines
 from accordant.testing.campaign import Plan
+from accordant.testing.model_based.branches import Target
 from accordant.testing.model_based.campaign import (
     Played,
     completed,
@@ -36,7 +37,7 @@ from accordant.testing.model_based.campaign import (
     shrunk,
 )
 from accordant.testing.model_based.cast import TIMEOUT, Cast, Player
-from accordant.testing.model_based.directed import directed
+from accordant.testing.model_based.directed import Directed, directed
 from accordant.testing.model_based.monitor import PlayedMonitor
 from accordant.verdict import Reachable, Trace
 
@@ -44,28 +45,71 @@ _SCENARIO_SECONDS: Final = 5.0
 _COUNTEREXAMPLE_SECONDS: Final = 5.0
 
 
+@dataclass
+class _Tally:
+    """What a model-based test has done.
+
+    `executions` are the spec's scenarios and counterexamples that ran; for the `unavailable` ones
+    no schedule was found. `origin` and `seed` are those of the last run, which is the `failure` if
+    there is one. A `flaky` failure did not recur when its schedule was replayed. The
+    `unobserved` timers were left to private timers, which never performed them; each has the
+    number of private timeouts while it was due. `unchecked` is what could not have failed in the
+    runs of the `plan`, with the reasons.
+    """
+
+    players: Mapping[str, str]
+    runs: int = 0
+    steps: int = 0
+    seeds: int = 0
+    executions: list[str] = field(default_factory=list)
+    unavailable: list[str] = field(default_factory=list)
+    directed: Directed | None = None
+    handled: Mapping[str, int] = field(default_factory=dict)
+    branches: int = 0
+    unreached: Sequence[Target] = ()
+    replayed: Played | None = None
+    origin: str = "the schedule"
+    seed: int | None = None
+    failure: Played | None = None
+    shrunk: bool = False
+    flaky: bool = False
+    saved: Path | None = None
+    command: str | None = None
+    unobserved: Mapping[str, int] = field(default_factory=dict)
+    unchecked: Mapping[str, str] = field(default_factory=dict)
+    plan: Plan | None = None
+
+    @property
+    def verdict(self) -> Literal["no violation", "violation", "nothing checked", "unknown"]:
+        """The status of the result. A played role that never ran a handler does not pass."""
+        if self.failure is not None:
+            return "unknown" if self.failure.undecided else "violation"
+        if self.unchecked or (self.unobserved and self.replayed is None):  # a replay may end soon
+            return "unknown"
+        checked = any if self.replayed is not None else all
+        return "no violation" if checked(self.handled.values()) else "nothing checked"
+
+
 class ModelBasedTest:
-    """One call, on the module from `path`. `spec` is the spec's path, if that was given."""
+    """One call, on the module from `path`."""
 
     def __init__(
         self,
         call: Call,
         module: Module,
         path: Path,
-        spec: Path | None,
         model: Model,
         players: Mapping[str, Player],
-        timeout: float | None,
-        *,
-        invariants: bool,
-        omissions: bool,
+        settings: SimulateSettings,
     ) -> None:
+        spec, timeout = settings.spec, settings.play_timeout
+        invariants, omissions = not settings.safety_only, settings.allow_omissions
         self._call, self._path, self._model = call, path, model
         self._cast = Cast(module, players, timeout or TIMEOUT)
         self._invariants, self._omissions = invariants, omissions
         self._coverage, self._timeouts = Coverage(), Counter[str]()
         self._started = time.perf_counter()
-        self._report = PlayReport({name: str(code) for name, code in self._cast.players.items()})
+        self._report = _Tally({name: str(code) for name, code in self._cast.players.items()})
         self._command = ["accordant", "simulate", str(path)]
         self._command += [] if spec is None else ["--spec", str(spec)]
         for name, code in self._report.players.items():
@@ -80,7 +124,7 @@ class ModelBasedTest:
         how = {"invariants": self._invariants, "omissions": self._omissions}
         self._monitor = PlayedMonitor(self._model, self._cast, self._roles, **how)
 
-    def replay(self, given: Path | Schedule) -> SimulateResult:
+    def replay(self, given: Path | Schedule) -> runs.ModelBasedTest:
         """Run one schedule."""
         schedule = read_schedule(self._cast.module, given) if isinstance(given, Path) else given
         self._prepare(schedule.cluster)
@@ -91,7 +135,7 @@ class ModelBasedTest:
         self._measure()
         return self._result()
 
-    def campaign(self, plan: Plan, save: bool | Path) -> SimulateResult:
+    def campaign(self, plan: Plan, save: bool | Path) -> runs.ModelBasedTest:
         """Run the spec's executions, the directed schedules and the seeds, up to a failure."""
         report = self._report
         self._prepare(make_cluster(self._cast.generated, plan.sizes))
@@ -195,56 +239,50 @@ class ModelBasedTest:
         report.unreached = sorted(branches.targets - branches.reached)
 
     def _save(self, schedule: Schedule, save: bool | Path) -> None:
-        if save is False:
-            return
-        seed = self._report.seed
-        name = "violation.json" if seed is None else f"violation-{seed}.json"
-        file = schedule_path(Path(name)) if save is True else save
-        try:
-            file.write_text(dumps(self._cast.module, schedule), encoding="utf-8")
-        except OSError as error:  # the result is still worth having
-            self._call.warn(f"accordant: cannot write {file}: {error.strerror}\n")
-            return
-        self._report.saved = file
-        self._report.command = shlex.join([*self._command, "--replay", str(file)])
+        report = self._report
+        report.saved = save_schedule(self._cast.module, schedule, save, report.seed, self._call)
+        if report.saved is not None:
+            report.command = shlex.join([*self._command, "--replay", str(report.saved)])
 
-    def _result(self) -> SimulateResult:
+    def _result(self) -> runs.ModelBasedTest:
         report, module = self._report, self._cast.module
-        report.seconds = time.perf_counter() - self._started
-        failure, verdict = report.failure, report.verdict
-        violation = failure.violation if failure and verdict == "violation" else None
-        shown = failure or report.replayed
-
-        why = "no node took a step"
-        if verdict == "unknown":
-            why = "a step could not be decided" if failure else "a timeout was never observed"
-
-        def outcomes() -> list[Outcome]:
-            from accordant.report.ci.runs import of_simulation
-
-            return of_simulation(
-                str(self._path),
-                module.PROTOCOL,
-                self._model,
-                violation,
-                () if failure is None else step_lines(module, failure.schedule),
-                seed=report.seed,
-                invariants=self._invariants,
-                handled=verdict in ("no violation", "violation") or bool(report.unchecked),
-                why=why,
-                unchecked=report.unchecked,
-            )
-
-        def data() -> Mapping[str, object]:
-            return play_data(module, report)
-
-        return SimulateResult(
-            protocol=module.PROTOCOL,
-            file=self._path,
-            status=verdict,
+        failure, status, directed = report.failure, report.verdict, report.directed
+        violation = None if failure is None else failure.violation
+        document = runs.ModelBasedTest(
+            **common.header(self._path, module.PROTOCOL, status),
+            verdict=status,
             steps=report.steps,
-            violation=violation,
-            seed=None if failure is None else report.seed,
-            schedule=None if shown is None else shown.schedule,
-            _views=Views(lambda: joined(play_lines(module, report)), data, outcomes),
+            claims=common.claims(self._model),
+            safety_only=not self._invariants,
+            listing=failure and listing(module, failure.schedule),
+            played=dict(report.players),
+            runs=report.runs,
+            seeds=report.seeds,
+            seconds=time.perf_counter() - self._started,
+            executions=report.executions,
+            executions_not_run=report.unavailable,
+            directed=directed
+            and runs.Directed(len(directed.schedules), directed.mutants, directed.exposed),
+            handled=dict(report.handled),
+            branches=report.branches,
+            unreached=[runs.Branch(one.handler, one.line, one.text) for one in report.unreached],
+            unobserved_timeouts=dict(report.unobserved),
+            unchecked=dict(report.unchecked),
+            retry=retry(report.plan) if report.unchecked and report.plan else None,
+            violation=violation and violation_of(violation, report.seed, report.origin),
+            flaky=report.flaky,
+            shrunk=report.shrunk,
+            replayed=report.replayed and listing(module, report.replayed.schedule),
+            skipped=0 if report.replayed is None else report.replayed.skipped,
+            schedule=None if failure is None else encoded(module, failure.schedule),
+            saved=None if report.saved is None else str(report.saved),
+            replay=report.command,
         )
+        shown = failure or report.replayed
+        objects = {
+            "violation": violation if status == "violation" else None,
+            "seed": None if failure is None else report.seed,
+            "schedule": None if shown is None else shown.schedule,
+        }
+        self._call.report(document, Extras(objects=objects))
+        return document

@@ -1,39 +1,27 @@
-"""The pipeline of `verify`: prove, infer invariants, check the delays, and report."""
+"""The report on one spec: its proof with inference and searches, then what the options add."""
 
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable
 from contextlib import suppress
-from difflib import get_close_matches
-from functools import cache, partial
-from pathlib import Path
-from textwrap import fill
+from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from accordant.api.result import UNFINISHED, Views, Warnings
-from accordant.api.result_cache import ResultCache
-from accordant.api.verdicts import Settings, VerifyResult
 from accordant.cache import Cache, default_directory
 from accordant.deadline import OutOfTime, budget, limited
-from accordant.errors import UsageError
-from accordant.frontend import Compiled, compile_within
+from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
-from accordant.pipeline.calls import Call, processes, worker_pool
+from accordant.options.settings import VerifySettings
+from accordant.pipeline.calls import Call, processes
 from accordant.pipeline.claims import VerifyOptions, names_of
 from accordant.pipeline.delays import with_delays
 from accordant.pipeline.lemmas import INFER_SECONDS, verify_with_found
-from accordant.pipeline.saved_executions import save_executions
-from accordant.pipeline.sizes import checked_sizes, sized_for
+from accordant.pipeline.sizes import checked_sizes
 from accordant.prove.unfinished import out_of_time
-from accordant.report.ci.outcome import Outcome
-from accordant.report.ci.verify import of_diagnostics, of_report
-from accordant.report.html.document import Part
-from accordant.report.json.verify import report_data
-from accordant.report.text.verify import Verdicts, text_report
-from accordant.verdict import NotReached, Proved, Reachable, Report, Result, Unknown, report_so_far
+from accordant.verdict import Report, Result
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import Crew
@@ -42,44 +30,12 @@ _PROFILE_SECONDS = 20.0
 """How long proving the slowest obligations again may take, however little time is left."""
 
 
-def prove_all(
-    paths: Sequence[Path], settings: Settings, stored: ResultCache, call: Call
-) -> list[VerifyResult]:
-    """Verify specs. With `only`, those that have none of the names are left out."""
-    compiled = [compile_within(path, settings.timeout) for path in paths]
-    _check_names(settings.only, compiled)
-    handlers = {action.name for one in compiled for action in one.model.actions}
-    if settings.check and (chosen := sorted(handlers.intersection(settings.only))):
-        raise UsageError(
-            f"--check needs whole proofs, but --only selects the handler `{chosen[0]}`; "
-            "select claims instead"
-        )
-    results, models = [], [one.model for one in compiled]
-    with worker_pool(settings.workers) as pool:
-        for one in compiled:
-            call.begin(one.model.name, Warnings.of(one.warnings))
-            if settings.only and not {*settings.only} & {*names_of(one.model)}:
-                continue
-            report, text = _streamed(one, sized_for(one.model, settings, models), pool, call)
-            result = result_of(one, report, text)
-            if settings.rechecks:
-                from accordant.pipeline.independent_checks import with_checks
-
-                result = with_checks(result, one, report, None, settings, call)
-            results.append(call.report(result))
-            if _is_settled(report):
-                stored.store(result_of(one, _as_cached(report)))
-            if settings.save_executions is not None:
-                save_executions(settings.save_executions, one, _executions(report), call.warn)
-    return results
-
-
 def prove(
     one: Compiled,
-    settings: Settings,
+    settings: VerifySettings,
     pool: Crew | None,
     call: Call,
-    tell: Callable[[Result], None] = lambda result: None,
+    on_verdict: Callable[[Result], None] = lambda result: None,
     *,
     search: bool = True,
 ) -> Report:
@@ -90,7 +46,7 @@ def prove(
     with interruptible(give_up=None):
         with budget(settings.timeout) as deadline:
             seconds = infer_seconds(settings, settings.timeout)
-            report = verify_with_found(one, options, call.advance, seconds, tell)
+            report = verify_with_found(one, options, call.advance, seconds, on_verdict)
             if not options.only or report.rests_on:
                 call.advance(1, 1, "checking the delays against the assumptions")
                 report = with_delays(report, one, options.cache)
@@ -104,11 +60,11 @@ def prove(
 
 
 def options_of(
-    settings: Settings, pool: Crew | None, only: tuple[str, ...] = (), search: bool = True
+    settings: VerifySettings, pool: Crew | None, only: tuple[str, ...] = (), search: bool = True
 ) -> VerifyOptions:
     """Return the prover's options."""
     cached = settings.cache is not False and not settings.profile
-    directory = default_directory() if isinstance(settings.cache, bool) else Path(settings.cache)
+    directory = default_directory() if isinstance(settings.cache, bool) else settings.cache
     return VerifyOptions(
         timeout=settings.timeout,
         jobs=processes(settings.jobs),
@@ -123,103 +79,8 @@ def options_of(
     )
 
 
-def _streamed(
-    one: Compiled, settings: Settings, pool: Crew | None, call: Call
-) -> tuple[Report, str]:
-    """Verify a spec, and report each verdict as it comes. Each text extends the one before."""
-    details = settings.details or settings.profile
-    verdicts, text = Verdicts(one.model, one.source.path, details), ""
-    known: list[Result] = []
-
-    def tell(result: Result) -> None:
-        nonlocal text
-        text += verdicts.tell(result)
-        known.append(result)
-        call.report(_so_far(one, tuple(known), text))
-
-    try:
-        report = prove(one, settings, pool, call, tell)
-    except KeyboardInterrupt:
-        if held := verdicts.release():
-            call.report(_so_far(one, tuple(known), text + held))
-        raise
-    return report, text + verdicts.rest(report)
-
-
-def _so_far(one: Compiled, known: Sequence[Result], text: str) -> VerifyResult:
-    report, path = cache(partial(report_so_far, one.model, known)), one.source.path
-
-    def part() -> Part:
-        from accordant.report.html.verify import part_so_far
-
-        return part_so_far(one.model, one.source, known)
-
-    views = Views(
-        lambda: text,
-        lambda: {**report_data(report(), path), "status": UNFINISHED},
-        lambda: of_report(report(), path),
-        part,
-    )
-    return VerifyResult(protocol=one.model.name, file=Path(path), status=UNFINISHED, _views=views)
-
-
-def result_of(
-    one: Compiled, report: Report, text: str | None = None, *, building: bool = False
-) -> VerifyResult:
-    """Return a report as a result; `text` is its text, if that has been written already."""
-    path = one.source.path
-
-    def outcomes() -> Iterator[Outcome]:
-        yield from of_diagnostics(one.warnings)
-        yield from of_report(report, path)
-        if report.status == "nothing claimed" and not building:  # such a spec may be built
-            message = f"{one.model.name} has no claims to check"
-            yield Outcome(path, "claims", one.model.name, "unknown", message)
-
-    def part() -> Part:
-        from accordant.report.html.verify import verify_part
-
-        whole = text_report(report, path, details=True)
-        return verify_part(report_data(report, path), whole, one.source.text)
-
-    data = partial(report_data, report, path)
-    return VerifyResult(
-        protocol=one.model.name,
-        file=Path(path),
-        status=report.status,
-        warnings=Warnings.of(one.warnings),
-        _views=Views(lambda: text or text_report(report, path), data, outcomes, part),
-    )
-
-
-def _as_cached(report: Report) -> Report:
-    """Return the report of the next run, which finds the proofs in the cache."""
-    known = tuple(
-        replace(result, verdict=Proved("cache")) if result.verdict == Proved("solver") else result
-        for result in report.obligations
-    )
-    return replace(report, obligations=known)
-
-
-def _is_settled(report: Report) -> bool:
-    """Whether more time would change nothing: all is proved, or refuted by an execution."""
-    if any(finding.kind == "unseen_action" for finding in report.findings):
-        return False  # with more time it may be shown to be unreachable
-    if any(isinstance(result.with_loss, Unknown) for result in report.possibilities):
-        return False
-    return report.status == "proved" or (
-        report.status == "refuted"
-        and not any(finding.undecided for finding in report.findings)
-        and all(result.status != "unknown" for result in report.properties)
-        and all(result.status != "unknown" for result in report.linearizabilities)
-        and all(result.status != "unknown" for result in report.in_instances)
-        and all(result.status != "unknown" for result in report.scenarios)
-        and not any(isinstance(result.execution, NotReached) for result in report.properties)
-    )
-
-
-def _with_more(report: Report, options: Settings, progress: Callable[[str], None]) -> Report:
-    """Return the report with what is only found out for those who ask."""
+def _with_more(report: Report, options: VerifySettings, progress: Callable[[str], None]) -> Report:
+    """Return the report with a profile and further counterexamples, if they are asked for."""
     if options.profile:
         from accordant.prove.profile import profile
 
@@ -241,11 +102,11 @@ def _with_more(report: Report, options: Settings, progress: Callable[[str], None
     return report
 
 
-def _search_seconds(settings: Settings) -> float:
+def _search_seconds(settings: VerifySettings) -> float:
     return settings.search or VerifyOptions().search_seconds
 
 
-def infer_seconds(options: Settings, unlimited: float = INFER_SECONDS) -> float:
+def infer_seconds(options: VerifySettings, unlimited: float = INFER_SECONDS) -> float:
     """Return how long inference may take; `unlimited` if no option limits it."""
     if not options.infer:
         return 0.0
@@ -253,28 +114,3 @@ def infer_seconds(options: Settings, unlimited: float = INFER_SECONDS) -> float:
         return options.infer_time or unlimited
     hurried = options.search < VerifyOptions().search_seconds
     return options.search if hurried else max(options.search, INFER_SECONDS)
-
-
-def _check_names(only: Sequence[str], compiled: list[Compiled]) -> None:
-    known = list(dict.fromkeys(name for one in compiled for name in names_of(one.model)))
-    for name in only:
-        if name not in known:
-            close = get_close_matches(name, known, 1)
-            if close:
-                raise UsageError(f"--only: unknown name `{name}`; did you mean `{close[0]}`?")
-            listed = fill(", ".join(known), 98, initial_indent="  ", subsequent_indent="  ")
-            raise UsageError(f"--only: unknown name `{name}`; the names are\n{listed}")
-
-
-def _executions(report: Report) -> Iterator[tuple[str, Reachable]]:
-    """Yield the executions that were found, each with a name for its file."""
-    yield from ((execution.name, execution) for execution in report.executions)
-    for found in report.properties:
-        for number, other in enumerate(found.others, 2):
-            yield f"{other.name}-{number}", other
-    for checked in report.linearizabilities:
-        if checked.misplaced is not None:
-            yield f"{checked.claim.name}-marks", checked.misplaced
-    for result in report.scenarios:
-        if isinstance(result.verdict, Reachable):
-            yield result.scenario.name, result.verdict

@@ -1,45 +1,26 @@
-"""Replay of a saved schedule, and the result that it shares with a campaign."""
+"""Replay of a saved schedule."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, Literal, TypeAlias
+from typing import Literal
 
 from accordant_common.text_files import TextError, read_data
 from accordant_runtime.contract import Module
-from accordant_runtime.schedule import Schedule, ScheduleError, loads
+from accordant_runtime.schedule import Schedule, ScheduleError, dumps, loads
 from accordant_runtime.simulation.replay import Replay, ReplayError, replay
 
-from accordant.api.result import Result, Views, joined
 from accordant.conformance import Monitor, Violation
+from accordant.describe.simulate import replayed, run_again
+from accordant.document import runs
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
 from accordant.model.system import Model
-from accordant.report.ci.outcome import Outcome
-from accordant.report.html.document import Part
-from accordant.report.json.simulate import violation_data
-from accordant.report.text.simulate import replay_lines, step_lines
+from accordant.pipeline.calls import Call, Extras
+from accordant.pipeline.overwriting import schedule_path
 from accordant.testing.campaign import asserted
-
-Verdict: TypeAlias = Literal[
-    "no violation", "violation", "nothing checked", "unknown", "unfinished"
-]
-
-
-@dataclass(frozen=True, kw_only=True, repr=False, eq=False)
-class SimulateResult(Result):
-    """The result of `simulate`: the first `violation`, its `seed` and its shrunk `schedule`."""
-
-    command = "simulate"
-
-    status: Verdict
-    steps: int
-    violation: Violation | None = None
-    seed: int | None = None
-    schedule: Schedule | None = None
 
 
 def run_schedule(
@@ -48,7 +29,8 @@ def run_schedule(
     one: Compiled | None,
     given: Path | Schedule,
     check: Literal["every", "end"],
-) -> SimulateResult:
+    call: Call,
+) -> runs.Replay:
     """Run a schedule, or the one in a file, on the module from `path`."""
     schedule = read_schedule(module, given) if isinstance(given, Path) else given
     model = None if one is None else one.model
@@ -56,32 +38,30 @@ def run_schedule(
         result, violations = _checked_replay(module, model, schedule, check)
     except ReplayError as error:
         raise UsageError(f"{given if isinstance(given, Path) else 'replay'}: {error}") from None
-    verdict, first = _replayed(result, violations), next(iter(violations), None)
-    text = joined(replay_lines(module, schedule, result, violations, verdict))
-    data = {
-        "protocol": module.PROTOCOL,
-        "steps": len(schedule.steps),
-        "ignored": list(result.ignored),
-        "verdict": verdict,
-        "violations": [violation_data(violation) for violation in violations],
-    }
+    status = "no violation" if len(result.records) > len(result.ignored) else "nothing checked"
+    status, first = "violation" if violations else status, next(iter(violations), None)
+    document = replayed(module, path, model, schedule, result, violations, status)
+    shown = schedule if first is None else schedule.with_steps(schedule.steps[: first.step])
+    steps = partial(run_again, model, module, shown, "The schedule", first)
+    objects = {"violation": first, "schedule": schedule}
+    call.report(document, Extras(one and one.source, steps=steps, objects=objects))
+    return document
 
-    def outcomes() -> list[Outcome]:
-        from accordant.report.ci.runs import of_simulation
 
-        lines, handled = step_lines(module, schedule), verdict != "nothing checked"
-        return [*of_simulation(str(path), module.PROTOCOL, model, first, lines, handled=handled)]
-
-    part = partial(_replayed_part, one, module, schedule, data, violations)
-    return SimulateResult(
-        protocol=module.PROTOCOL,
-        file=path,
-        status=verdict,
-        steps=len(schedule.steps),
-        violation=first,
-        schedule=schedule,
-        _views=Views(lambda: text, lambda: data, outcomes, part),
-    )
+def save_schedule(
+    module: Module, schedule: Schedule, save: bool | Path, seed: int | None, call: Call
+) -> Path | None:
+    """Write the schedule of a violation, if `save` says so. Return its file, if it is written."""
+    if save is False:
+        return None
+    name = "violation.json" if seed is None else f"violation-{seed}.json"
+    file = schedule_path(Path(name)) if save is True else save
+    try:
+        file.write_text(dumps(module, schedule), encoding="utf-8")
+    except OSError as error:  # the result is still worth having
+        call.warn(f"accordant: cannot write {file}: {error.strerror}\n")
+        return None
+    return file
 
 
 def read_schedule(module: Module, file: Path) -> Schedule:
@@ -96,30 +76,6 @@ def read_schedule(module: Module, file: Path) -> Schedule:
         return loads(module, text)
     except (ScheduleError, RecursionError) as error:
         raise UsageError(f"{file} is not a schedule: {error}") from None
-
-
-def _replayed_part(
-    one: Compiled | None,
-    module: Module,
-    schedule: Schedule,
-    data: Mapping[str, Any],
-    violations: Sequence[Violation],
-) -> Part:
-    from accordant.report.html.runs import replay_part, run_again, titled
-
-    violation = violations[0] if violations else None
-    if violation is not None:
-        schedule = schedule.with_steps(schedule.steps[: violation.step])
-    title = "The schedule"
-    if violation is not None:
-        title = titled(violation.kind, violation.name)
-    return replay_part(one, module, data, [run_again(one, module, schedule, title, violation)])
-
-
-def _replayed(result: Replay, violations: Sequence[Violation]) -> Verdict:
-    if violations:
-        return "violation"
-    return "no violation" if len(result.records) > len(result.ignored) else "nothing checked"
 
 
 def _checked_replay(

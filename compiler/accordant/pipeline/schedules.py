@@ -23,6 +23,7 @@ from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.simulation.replay import ReplayError, replay
 
 from accordant.conformance.actions import field_shape, flat_shape
+from accordant.describe.states import map_keys, value_at
 from accordant.finite.evaluate import carrier
 from accordant.finite.naming import set_rows
 from accordant.finite.rigid import constants as rigid_constants
@@ -56,7 +57,6 @@ from accordant.model.system import (
     TimedOut,
 )
 from accordant.model.term import INT, Sort, Symbol, Var
-from accordant.report.text.states import map_keys, value_at
 from accordant.verdict import Step, Trace
 
 Json = Any

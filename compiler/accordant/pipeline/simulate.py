@@ -1,45 +1,39 @@
-"""`accordant.simulate`: a generated module in the deterministic simulator."""
+"""`simulate`: a generated module in the deterministic simulator."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Mapping
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING
 
 from accordant_runtime.codec import Json
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.load import LoadError, load, locate
 from accordant_runtime.membership import ClusterError, by_role, make_cluster, parameters
-from accordant_runtime.schedule import Schedule, dumps
+from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.faults import PRESETS
 from accordant_runtime.simulation.mixed import mixture_of
 
-from accordant import library
-from accordant.api.result import UNFINISHED, Views, joined
-from accordant.api.verdicts import MODES, Mode, previous_of
 from accordant.conformance import CheckingError
 from accordant.conformance.coverage import unfired
+from accordant.deadline import limited
+from accordant.describe.common import header
+from accordant.describe.simulate import run_again, simulation
+from accordant.document import runs
+from accordant.document.status import UNFINISHED
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file, compile_spec_of
 from accordant.model.system import Model
-from accordant.pipeline import calls
-from accordant.pipeline.calls import Call, Callback, PathLike
+from accordant.options.kinds import path_of, sizes_of
+from accordant.options.settings import Mode, SimulateSettings
+from accordant.pipeline.calls import Call, Extras, processes, worker_pool
 from accordant.pipeline.constants import constants_of
-from accordant.pipeline.overwriting import schedule_path
-from accordant.pipeline.replay import SimulateResult, Verdict, run_schedule
-from accordant.report.ci.outcome import Outcome
-from accordant.report.html.document import Part
-from accordant.report.json.simulate import campaign_data
+from accordant.pipeline.replay import run_schedule, save_schedule
+from accordant.report.html.document import Execution
 from accordant.report.text.plurals import plural
-from accordant.report.text.simulate import (
-    campaign_lines,
-    failure_lines,
-    step_lines,
-    unchecked_lines,
-)
 from accordant.testing.campaign import (
     CampaignError,
     CampaignResult,
@@ -54,7 +48,6 @@ from accordant.testing.model_based.connection import PlayError
 
 if TYPE_CHECKING:
     from accordant.pipeline.mixed_versions import Mixed
-    from accordant.testing.model_based.cast import Player
 
 _CHOICES = 32
 """How many different constants seeds have, where not all are allowed."""
@@ -63,109 +56,74 @@ _CHOOSING = 10.0
 """Seconds that may go into finding them."""
 
 
-def simulate(
-    module: PathLike,
-    *,
-    previous: PathLike | Iterable[PathLike] = (),
-    mode: Mode | None = None,
-    nodes: Mapping[str, int] | str | None = None,
-    constants: PathLike | None = None,
-    seeds: int = 100,
-    first_seed: int = 0,
-    steps: int = 200,
-    check: Literal["every", "end", "off"] = "every",
-    safety_only: bool = False,
-    faults: Literal["all", "none"] = "all",
-    spec: PathLike | None = None,
-    replay: PathLike | Schedule | None = None,
-    save: bool | PathLike = False,
-    play: Mapping[str, Player] | None = None,
-    play_timeout: float | None = None,
-    allow_omissions: bool = False,
-    jobs: int | None = None,
-    workers: str | None = None,
-    progress: Callback | None = None,
-) -> SimulateResult:
-    """Run a generated module under faults, and check every step against the spec's model.
+def simulate(given: Path, settings: SimulateSettings, call: Call) -> runs.Run:
+    """Run a generated module under faults, and check every step against the spec's model."""
+    work = partial(_simulate, locate(given), settings, call)
+    try:
+        return work() if settings.timeout is None else limited(settings.timeout, work)
+    except CheckingError as error:
+        advice = "" if settings.play else ", or run without checks with --check off"
+        raise UsageError(f"{error}{advice}") from None
+    except (LoadError, ClusterError, ConfigError, CampaignError, PlayError) as error:
+        raise UsageError(str(error)) from None
 
-    With `replay`, a saved schedule runs in place of the seeds. `save` is the file for the shrunk
-    schedule of a violation; True names it after the seed. With `previous` or `mode`, the nodes
-    start in earlier versions and upgrade during each run; `module` may then be a spec. `play`
-    maps roles or nodes to your own code, which then runs in place of the generated code.
-    """
-    calls.check_flags(safety_only=safety_only, allow_omissions=allow_omissions)
-    calls.check_limits(play_timeout=play_timeout)
-    calls.check_integers(1, seeds=seeds, steps=steps)
-    calls.check_integers(None, first_seed=first_seed)
-    calls.check_choice("check", check, "every", "end", "off")
-    calls.check_choice("faults", faults, "all", "none")
-    if mode is not None:
-        calls.check_choice("mode", mode, *MODES)
-    old = previous_of(previous)
-    if play is None and (allow_omissions or play_timeout is not None):
-        raise UsageError("--allow-omissions and --play-timeout need --play")
-    if play is not None and (old or mode or workers or check != "every"):
-        raise UsageError("--play cannot be combined with --from, --mode, --workers or --check")
-    path = locate(calls.path_of("module", module, library.module))
-    target = save if isinstance(save, bool) else calls.path_of("save", save)
-    with calls.calling(progress) as call:
-        try:
-            source = None if spec is None else calls.path_of("spec", spec, library.spec)
-            taken = replay
-            if not (taken is None or isinstance(taken, Schedule)):
-                taken = calls.path_of("replay", taken)
-            one: Compiled | None = None
-            if old or mode:
-                mixed = _mixed(path, source, old, mode, taken)
-                code, file, named = mixed.module, mixed.path, f"{path} {mixed.arguments}"
-                one = None if check == "off" else mixed.composed
-                call.begin(code.PROTOCOL)
-            else:
-                code, file, named = load(path), path, str(path)
-                call.begin(code.PROTOCOL)
-                if check != "off":
-                    advice = "restore the spec" if play else "run without checks with --check off"
-                    one = compile_spec_of(code, path, source, advice)
-            test = None
-            if play is not None:
-                from accordant.pipeline.play import ModelBasedTest
 
-                assert one is not None
-                how = {"invariants": not safety_only, "omissions": allow_omissions}
-                test = ModelBasedTest(
-                    call, code, path, source, one.model, play, play_timeout, **how
-                )
-                if taken is not None:
-                    return call.report(test.replay(taken))
-            if taken is not None:
-                when: Literal["every", "end"] = "end" if check == "end" else "every"
-                return call.report(run_schedule(code, path, one, taken, when))
-            sizes = calls.sizes_of("--nodes", nodes)
-            given = None if constants is None else calls.path_of("constants", constants)
-            plan = Plan(
-                module=str(file),
-                sizes=sizes,
-                constants=constants_of(code, sizes, given),
-                choices=() if one is None else _choices(code, one.model, sizes),
-                seeds=seeds,
-                first_seed=first_seed,
-                steps=steps,
-                faults=PRESETS["default" if faults == "all" else "none"],
-                model=None if one is None else one.model,
-                check=check,
-                jobs=calls.processes(jobs),
-                invariants=not safety_only,
-            )
-            if test is not None:
-                return call.report(test.campaign(plan, target))
-            with calls.worker_pool(workers) as pool:
-                result = run_campaign(plan, partial(_advance, call, code, path), pool)
-            return call.report(_result(code, one, plan, result, target, call, path, named))
-        except CheckingError as error:
-            advice = "" if play else ", or run without checks with --check off"
-            raise UsageError(f"{error}{advice}") from None
-        except (LoadError, ClusterError, ConfigError, CampaignError, PlayError) as error:
-            raise UsageError(str(error)) from None
+def _simulate(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
+    check, replay, test = settings.check, settings.replay, None
+    if not (replay is None or isinstance(replay, Schedule)):
+        replay = path_of("replay", replay)
+    one: Compiled | None = None
+    if settings.previous or settings.mode:
+        mixed = _mixed(path, settings.spec, settings.previous, settings.mode, replay)
+        code, file, named = mixed.module, mixed.path, f"{path} {mixed.arguments}"
+        one = None if check == "off" else mixed.composed
+        call.begin(code.PROTOCOL)
+    else:
+        code, file, named = load(path), path, str(path)
+        call.begin(code.PROTOCOL)
+        if check != "off":
+            advice = "restore the spec" if settings.play else "run without checks with --check off"
+            one = compile_spec_of(code, path, settings.spec, advice)
+    if settings.play is not None:
+        from accordant.pipeline.play import ModelBasedTest
+
+        assert one is not None
+        test = ModelBasedTest(call, code, path, one.model, settings.play, settings)
+        if replay is not None:
+            return test.replay(replay)
+    if replay is not None:
+        return run_schedule(code, path, one, replay, "end" if check == "end" else "every", call)
+    sizes = sizes_of("--nodes", settings.nodes)
+    plan = Plan(
+        module=str(file),
+        sizes=sizes,
+        constants=constants_of(code, sizes, settings.constants),
+        choices=() if one is None else _choices(code, one.model, sizes),
+        seeds=settings.seeds,
+        first_seed=settings.first_seed,
+        steps=settings.steps,
+        faults=PRESETS["default" if settings.faults == "all" else "none"],
+        model=None if one is None else one.model,
+        check=check,
+        jobs=processes(settings.jobs),
+        invariants=not settings.safety_only,
+    )
+    if test is not None:
+        return test.campaign(plan, settings.save)
+    with worker_pool(settings.workers) as pool:
+        result = run_campaign(plan, partial(_advance, call, code, path), pool)
+    broken = _broken(code, plan.model, plan, result)
+    violation, seed = (None, None) if broken is None else (broken.violation, broken.seed)
+    shrunk = broken.reproduced.shrunk.schedule if broken and broken.reproduced else None
+    saved = None if shrunk is None else save_schedule(code, shrunk, settings.save, seed, call)
+    status = "violation" if broken else "no violation" if result.handled else "nothing checked"
+    unchecked = _unchecked(code, plan.model, result) if status == "no violation" else {}
+    status = "unknown" if unchecked else status
+    document = simulation(code, path, plan, result, status, broken, unchecked, saved, named)
+    objects = {"violation": violation, "seed": seed, "schedule": shrunk}
+    steps = partial(_steps, code, plan, broken)
+    call.report(document, Extras(one and one.source, steps=steps, objects=objects))
+    return document
 
 
 def _mixed(
@@ -186,75 +144,10 @@ def _mixed(
 
 
 def _advance(call: Call, module: Module, path: Path, state: Progress) -> None:
-    name, steps = module.PROTOCOL, plural(state.steps, "step")
-    call.advance(state.done, state.seeds, steps)
-    summary = f"{state.done:,} of {plural(state.seeds, 'seed')}, {steps}"
-    views = Views(str, dict, list, partial(Part, name, "open", "not finished", summary))
-    call.report(
-        SimulateResult(protocol=name, file=path, status=UNFINISHED, steps=state.steps, _views=views)
-    )
-
-
-def _result(
-    module: Module,
-    one: Compiled | None,
-    plan: Plan,
-    result: CampaignResult,
-    save: bool | Path,
-    call: Call,
-    path: Path,
-    named: str,
-) -> SimulateResult:
-    """Return the result for the module at `path`, which the command line has `named`."""
-    model = plan.model
-    broken = _broken(module, model, plan, result)
-    violation, seed = (None, None) if broken is None else (broken.violation, broken.seed)
-    shrunk = broken.reproduced.shrunk.schedule if broken and broken.reproduced else None
-    saved = None
-    if shrunk is not None and save is not False:
-        name = "violation.json" if seed is None else f"violation-{seed}.json"
-        saved = schedule_path(Path(name)) if save is True else save
-        try:
-            saved.write_text(dumps(module, shrunk), encoding="utf-8")
-        except OSError as error:  # the result is still worth having
-            call.warn(f"accordant: cannot write {saved}: {error.strerror}\n")
-            saved = None
-    verdict: Verdict = "no violation" if result.handled else "nothing checked"
-    verdict = verdict if broken is None else "violation"
-    unchecked = _unchecked(module, model, result) if verdict == "no violation" else {}
-    verdict = "unknown" if unchecked else verdict
-    data = {**campaign_data(module, model, result, broken, saved, verdict), "unchecked": unchecked}
-    text = joined(campaign_lines(module, model, result, verdict, plan.check))
-    text += joined(unchecked_lines(unchecked, plan))
-    if broken is not None:
-        text += joined(failure_lines(module, named, broken, saved))
-
-    def outcomes() -> Iterator[Outcome]:
-        from accordant.report.ci.runs import of_simulation
-
-        yield from of_simulation(
-            str(path),
-            module.PROTOCOL,
-            model,
-            violation,
-            () if shrunk is None else step_lines(module, shrunk),
-            seed=seed,
-            invariants=plan.invariants,
-            handled=result.handled > 0,
-            unchecked=unchecked,
-        )
-
-    part = partial(_part, one, module, plan, data, broken)
-    return SimulateResult(
-        protocol=module.PROTOCOL,
-        file=path,
-        status=verdict,
-        steps=result.steps,
-        violation=violation,
-        seed=seed,
-        schedule=shrunk,
-        _views=Views(lambda: text, lambda: data, outcomes, part),
-    )
+    call.advance(state.done, state.seeds, plural(state.steps, "step"))
+    about = header(path, module.PROTOCOL, UNFINISHED)
+    running = runs.Running(**about, done=state.done, seeds=state.seeds, steps=state.steps)
+    call.report(running, Extras())
 
 
 def _unchecked(module: Module, model: Model | None, result: CampaignResult) -> dict[str, str]:
@@ -281,24 +174,13 @@ def _broken(
     return Failure(found.seed, found.violation, reproduced)
 
 
-def _part(
-    one: Compiled | None,
-    module: Module,
-    plan: Plan,
-    data: Mapping[str, Any],
-    broken: Failure | None,
-) -> Part:
-    """Return what a page has: with the violation, or else the first seed, step by step."""
-    from accordant.report.html.runs import campaign_part, run_again, titled
-
-    executions = []
-    if broken is not None and broken.reproduced is not None:
-        violation, shrunk = broken.reproduced.violation, broken.reproduced.shrunk.schedule
-        title = titled(violation.kind, violation.name)
-        executions.append(run_again(one, module, shrunk, title, violation))
-    elif broken is None and (schedule := recorded(plan, plan.first_seed)) is not None:
-        executions.append(run_again(one, module, schedule, f"Seed {plan.first_seed}"))
-    return campaign_part(one, module, data, executions)
+def _steps(module: Module, plan: Plan, broken: Failure | None) -> Execution | None:
+    """Return the execution for a page: that of the violation, or else of the first seed."""
+    if broken is not None and (found := broken.reproduced) is not None:
+        return run_again(plan.model, module, found.shrunk.schedule, "", found.violation)
+    if broken is None and (schedule := recorded(plan, plan.first_seed)) is not None:
+        return run_again(plan.model, module, schedule, f"Seed {plan.first_seed}", None)
+    return None
 
 
 def _choices(

@@ -7,7 +7,6 @@ from contextlib import suppress
 from dataclasses import replace
 from difflib import get_close_matches
 
-from accordant.api.verdicts import Settings
 from accordant.deadline import OutOfTime, limited
 from accordant.errors import UsageError
 from accordant.finite.integers import needs_range
@@ -19,7 +18,8 @@ from accordant.modelcheck.scope import (
     size_names,
     sized_sorts,
 )
-from accordant.pipeline import calls
+from accordant.options.kinds import sizes_of
+from accordant.options.settings import VerifySettings
 
 _RADIUS = 1000
 """The greatest radius of the integers: every input takes each of them."""
@@ -36,13 +36,13 @@ def known_names(model: Model) -> list[str]:
     return [*sorts, *(a.parameter for a in model.assumptions), *length_names(model), *own]
 
 
-def sized_for(model: Model, settings: Settings, models: Sequence[Model]) -> Settings:
+def sized_for(model: Model, settings: VerifySettings, models: Sequence[Model]) -> VerifySettings:
     """Return the settings without the sizes that are meant for other `models`."""
     others = {name for other in models for name in known_names(other)} - {*known_names(model)}
     return replace(settings, size=tuple(pair for pair in settings.size if pair[0] not in others))
 
 
-def checked_sizes(model: Model, settings: Settings) -> tuple[tuple[str, int], ...]:
+def checked_sizes(model: Model, settings: VerifySettings) -> tuple[tuple[str, int], ...]:
     """Return the sizes for `verify`. Raises `UsageError` if the spec allows no such instance."""
     if not settings.size:
         return ()
@@ -69,7 +69,7 @@ def instance_sizes(size: Mapping[str, int] | str | None, model: Model) -> dict[s
     integers = [integer_name(model)] if needs_range(model) else []
     lengths = length_names(model)
     limits = [name for name in named if name != integer_name(model)]  # of links and of ticks
-    sizes = calls.sizes_of("--size", size)
+    sizes = sizes_of("--size", size)
     for name, number in sizes.items():
         if name not in known:
             close = get_close_matches(name, known, 1)

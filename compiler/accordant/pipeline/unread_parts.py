@@ -17,11 +17,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final, Literal
 
-from accordant.api.verdicts import Settings
 from accordant.diagnostics import SpecError
 from accordant.emit import Previous, emit
 from accordant.emit.identity import spec_hash
 from accordant.frontend import Compiled
+from accordant.options.settings import UpgradeSettings
 from accordant.pipeline.module_source import ModuleSource, assigned, read_module, spec_of
 from accordant.pipeline.upgrade_plan import plan_of
 from accordant.pipeline.upgrade_records import recorded
@@ -99,7 +99,7 @@ def _upgrades(
         return None if upgrading or one.protocol.previous else ()
     version, verdict, rollback = stated[-1]
     try:
-        plan = plan_of(one, Settings(previous=specs, timeout=timeout))
+        plan = plan_of(one, UpgradeSettings(previous=specs, timeout=timeout))
     except SpecError:
         if previous:
             raise

@@ -1,49 +1,39 @@
-"""The pipeline of `verify --from`: prove each version, then each mode of the upgrade."""
+"""`verify --from`: prove each version, then each mode of the upgrade."""
 
 from __future__ import annotations
 
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from accordant.api.result import EXIT_CODES, Views, Warnings
-from accordant.api.result_cache import ResultCache
-from accordant.api.verdicts import MODES, Mode, Settings, VerifyResult
+from msgspec import structs
+
 from accordant.deadline import OutOfTime, budget, limited, time_left
+from accordant.describe.upgrade import labels, upgrade_execution
+from accordant.describe.verify import verification
 from accordant.diagnostics import Source
-from accordant.frontend import Compiled, compile_source, compile_within
+from accordant.document.proofs import Upgrade, UpgradeMode, Verification, Version
+from accordant.document.status import EXIT_CODES
+from accordant.frontend import Compiled, compile_source
 from accordant.interrupts import interruptible
-from accordant.pipeline.calls import Call, worker_pool
+from accordant.options.settings import Mode, VerifySettings
+from accordant.pipeline.calls import Call
 from accordant.pipeline.lemmas import verify_with_found
 from accordant.pipeline.proof import (
-    _as_cached,
-    _is_settled,
-    _streamed,
     infer_seconds,
     options_of,
     prove,
-    prove_all,
-    result_of,
 )
-from accordant.pipeline.saved_executions import save_executions
-from accordant.pipeline.sizes import checked_sizes, sized_for
-from accordant.pipeline.upgrade_plan import Plan, plan_of
+from accordant.pipeline.sizes import checked_sizes
+from accordant.pipeline.upgrade_plan import Plan
 from accordant.pipeline.upgrade_proof import attempt
 from accordant.pipeline.upgrade_verdicts import Checked
 from accordant.prove.options import VerifyOptions
-from accordant.report.ci.outcome import Outcome
-from accordant.report.ci.upgrade import of_upgrade
-from accordant.report.ci.verify import of_diagnostics, of_report
-from accordant.report.html.document import Part
-from accordant.report.json.upgrade import execution_data, labels
-from accordant.report.json.verify import report_data
-from accordant.report.text.upgrade import upgrade_text
-from accordant.report.text.verify import text_report
 from accordant.upgrade import Incompatible, compose
 from accordant.upgrade.deployment import limits
 from accordant.verdict import Reachable, Report
@@ -55,81 +45,22 @@ _ROLLING_SHARE = 0.7
 """How much of the time goes into rolling, when a full stop may have to be checked afterwards."""
 
 
-def verify_upgrades(
-    paths: Sequence[Path], settings: Settings, stored: ResultCache, call: Call
-) -> list[VerifyResult]:
-    """Verify some specs, each with the upgrade that the options or the spec itself names."""
-    compiled = [compile_within(path, settings.timeout) for path in paths]
-    plans = [plan_of(one, settings) for one in compiled]
-    results, models = [], [one.model for one in compiled]
-    for path, plan, model in zip(paths, plans, models, strict=True):
-        own = sized_for(model, settings, models)
-        if plan is None:
-            results += prove_all([path], own, stored, call)
-        else:
-            results.append(_verify(plan, own, stored, call))
-    return results
-
-
-def _verify(plan: Plan, settings: Settings, stored: ResultCache, call: Call) -> VerifyResult:
-    own, path = None, plan.new.source.path  # the report on the spec alone, which `--from` omits
-    warnings = () if settings.previous else plan.new.warnings
-    call.begin(plan.new.model.name, Warnings.of(warnings))
-
-    def streamed(cached: Settings, pool: Crew | None, call: Call) -> Report:
-        nonlocal own
-        report, own = _streamed(plan.new, cached, pool, call)
-        return report
-
-    with worker_pool(settings.workers) as pool:
-        checked = check_upgrade(
-            plan, settings, pool, call, first=None if settings.previous else streamed
-        )
-    result = upgrade_result(checked, settings.details, own)
-    call.warn(Warnings.of([w for w in checked.all_warnings if w not in warnings]))
-    if settings.rechecks:
-        from accordant.pipeline.independent_checks import with_checks
-
-        result = with_checks(result, plan.new, checked.new, checked, settings, call)
-    call.report(result)
-    decided = checked.old and all(checked.verdict(mode)[0] != "unknown" for mode in MODES)
-    if decided and _is_settled(checked.new) and not plan.has_modules:
-        own = own and text_report(_as_cached(checked.new), path, settings.details)
-        stored.store(upgrade_result(checked, settings.details, own))
-    if settings.save_executions is not None:
-        _save(settings.save_executions, checked, call)
-    return result
-
-
-def _save(directory: Path, checked: Checked, call: Call) -> None:
-    """Write each counterexample as a schedule for `simulate --replay`."""
-    plan = checked.plan
-    save_executions(directory, plan.new, ((e.name, e) for e in checked.new.executions), call.warn)
-    if checked.unsafe is not None:
-        index, alone = checked.unsafe
-        save_executions(directory, plan.old[index], [(alone.name, alone)], call.warn)
-    for mode, found in checked.attempts.items():
-        if found.execution is not None:
-            named = [(f"{mode}-{found.execution.name}", found.execution)]
-            save_executions(directory, found.composed, named, call.warn)
-
-
 def check_upgrade(
     plan: Plan,
-    settings: Settings,
+    settings: VerifySettings,
     pool: Crew | None,
     call: Call,
     *,
     search: bool = True,
-    first: Callable[[Settings, Crew | None, Call], Report] | None = None,
+    first: Callable[[VerifySettings, Crew | None], Report] | None = None,
 ) -> Checked:
     """Verify an upgrade. Without `search`, no counterexample to the new version is looked for.
 
     `first` verifies the new version by itself, in place of `prove`.
     """
-    start, first = time.monotonic(), first or partial(prove, plan.new, search=search)
+    start, first = time.monotonic(), first or partial(prove, plan.new, call=call, search=search)
     with _with_cache(settings) as cached, interruptible(give_up=None), budget(settings.timeout):
-        checked = Checked(plan, first(cached, pool, call))
+        checked = Checked(plan, first(cached, pool))
         status, sizes = checked.new.status, checked_sizes(plan.new.model, settings)
         if status == "nothing claimed" or not EXIT_CODES[status] or checked.new.open_claims:
             options = replace(options_of(cached, pool), instances=False, sizes=sizes)
@@ -139,16 +70,16 @@ def check_upgrade(
 
 
 @contextmanager
-def _with_cache(settings: Settings) -> Iterator[Settings]:
+def _with_cache(settings: VerifySettings) -> Iterator[VerifySettings]:
     """Let the proofs of one run share their obligations, even if nothing is to be kept."""
     if settings.cache is not False:
         yield settings
         return
     with tempfile.TemporaryDirectory() as directory:
-        yield replace(settings, cache=directory)
+        yield replace(settings, cache=Path(directory))
 
 
-def _check(checked: Checked, settings: Settings, options: VerifyOptions, call: Call) -> None:
+def _check(checked: Checked, settings: VerifySettings, options: VerifyOptions, call: Call) -> None:
     plan, seconds = checked.plan, infer_seconds(settings)
     for index, one in enumerate(plan.old):
         marked = any(claim.marks for claim in one.model.linearizabilities)  # lemmas may need them
@@ -225,86 +156,44 @@ def _with_inferred(one: Compiled, report: Report) -> Compiled:
     return compile_source(Source(one.source.path, text), one.protocol.imports)
 
 
-# --- the result ---------------------------------------------------------------------------------
-
-
-def _data(checked: Checked, whole: str) -> dict[str, Any]:
-    plan = checked.plan
+def upgrade_document(checked: Checked, declared: bool = False) -> Verification:
+    """Return the verdicts. A spec with a `declared` upgrade that is safe keeps its status."""
+    plan, warnings = checked.plan, checked.all_warnings
+    own = verification(checked.new, plan.new.source.path, warnings)
+    if not checked.old:
+        return structs.replace(own, upgrade_skipped=not declared)
     names = labels(len(plan.old) + 1)
-    statuses = [report.status for report in checked.old] + ["not checked"] * len(plan.old)
     files = [one.source.path for one in (*plan.old, plan.new)]
-    versions = zip(names, files, (*statuses[: len(plan.old)], checked.new.status), strict=True)
-    modes: dict[str, Any] = {}
-    for mode in MODES:
-        (status, reason), found = checked.verdict(mode), checked.attempts.get(mode)
-        execution = None
+    statuses = [report.status for report in checked.old] + ["not checked"] * len(plan.old)
+
+    def verdict(mode: Mode) -> UpgradeMode:
+        found, execution = checked.attempts.get(mode), None
         if found is not None and found.execution is not None:
-            execution = execution_data(found.composed.model, found.execution, found.composed)
+            execution = upgrade_execution(found.composed.model, found.execution, found.composed)
         elif checked.unsafe is not None and mode == (plan.mode or "stop"):
             index, alone = checked.unsafe
-            execution = execution_data(checked.old[index].model, alone, names[index])
-        details = [] if found is None else list(found.notes)
-        modes[mode] = {
-            "status": status,
-            "reason": reason,
-            "execution": execution,
-            "details": details,
-        }
+            execution = upgrade_execution(checked.old[index].model, alone, names[index])
+        return UpgradeMode(*checked.verdict(mode), execution, list(found.notes) if found else [])
+
     composed = [found.composed for found in checked.attempts.values()]
     best = [found.composed for found in checked.attempts.values() if found.proved] or composed
     notes = [note for one in best for note in (*one.notes, *limits(one))]
     notes += (bound for found in checked.attempts.values() for bound in found.bounds)
     notes += (note for one in best for note in checked.history.get(one.steps[-1].mode, ()))
-    upgrade = {
-        "status": checked.status,
-        "versions": [{"label": n, "file": file, "status": status} for n, file, status in versions],
-        "mode": plan.mode,
-        "arguments": plan.arguments,
-        "unsafe": None if checked.unsafe is None else files[checked.unsafe[0]],
-        **modes,
-        "notes": list(dict.fromkeys(notes)),
-        "assumptions": list(
-            dict.fromkeys(
-                f"{span.source.path}:{span.line}: {span.text}"
-                for one in best
-                for span in one.model.assumed
-            )
-        ),
-    }
-    more = {"status": whole, "seconds": round(checked.seconds, 3), "upgrade": upgrade}
-    return report_data(checked.new, files[-1]) | more
-
-
-def upgrade_result(checked: Checked, details: bool = False, own: str | None = None) -> VerifyResult:
-    """Return the verdicts as a result.
-
-    With `own`, the text of the report on the spec alone, the result extends that report, and keeps
-    its status if the upgrade is safe.
-    """
-    new, path = checked.plan.new, checked.plan.new.source.path
-    if not checked.old:
-        text = own or f"{text_report(checked.new, path, details)}The upgrade was not checked.\n"
-        return result_of(new, checked.new, text)
-    status = checked.new.status if own and checked.safe else checked.status
-    data, warnings = cache(partial(_data, checked, status)), checked.all_warnings
-
-    def whole() -> str:
-        return (f"{own}\n" if own else "") + upgrade_text(data())
-
-    def outcomes() -> Iterator[Outcome]:
-        yield from of_diagnostics(warnings)
-        yield from of_report(checked.new, path)
-        yield from of_upgrade(data())
-
-    def part() -> Part:
-        from accordant.report.html.verify import verify_part
-
-        return verify_part(data(), whole(), new.source.text)
-
-    return VerifyResult(
-        protocol=new.model.name,
-        file=Path(path),
-        status=status,
-        warnings=Warnings.of(warnings),
-        _views=Views(whole, data, outcomes, part),
+    assumed = (f"{s.source.path}:{s.line}: {s.text}" for one in best for s in one.model.assumed)
+    upgrade = Upgrade(
+        status=checked.status,
+        versions=list(map(Version, names, files, (*statuses[: len(plan.old)], own.status))),
+        mode=plan.mode,
+        arguments=plan.arguments,
+        declared=declared,
+        unsafe=None if checked.unsafe is None else files[checked.unsafe[0]],
+        stop=verdict("stop"),
+        rolling=verdict("rolling"),
+        rollback=verdict("rollback"),
+        notes=list(dict.fromkeys(notes)),
+        assumptions=list(dict.fromkeys(assumed)),
+        spec_seconds=own.seconds,
     )
+    status = own.status if declared and checked.safe else checked.status
+    return structs.replace(own, status=status, seconds=round(checked.seconds, 3), upgrade=upgrade)

@@ -7,10 +7,10 @@ from difflib import get_close_matches
 from itertools import pairwise
 from pathlib import Path
 
-from accordant.api.verdicts import MODES, Mode, Settings
 from accordant.diagnostics import Code, Diagnostic, Diagnostics, SpecError
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, is_built_from
+from accordant.options.settings import MODES, Mode, UpgradeSettings
 from accordant.syntax import parse, tree
 
 
@@ -38,7 +38,7 @@ class Plan:
         return " ".join(parts + ([f"--mode {self.mode}"] if self.mode else []))
 
 
-def plan_of(new: Compiled, settings: Settings) -> Plan | None:
+def plan_of(new: Compiled, settings: UpgradeSettings) -> Plan | None:
     """Return the upgrade that the options name, or else the spec's `upgrades from` lines."""
     declared = {Path(new.source.path).parent / line.path: line for line in _lines(new)}
     paths = settings.previous or tuple(declared)

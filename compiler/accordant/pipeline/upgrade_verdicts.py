@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Literal, TypeAlias
 
-from accordant.api.result import EXIT_CODES
-from accordant.api.verdicts import MODES, Mode, UpgradeStatus
 from accordant.diagnostics import Diagnostic
+from accordant.document.status import EXIT_CODES
+from accordant.options.settings import MODES, Mode
 from accordant.pipeline.upgrade_plan import Plan
 from accordant.pipeline.upgrade_proof import Attempt
 from accordant.verdict import Reachable, Report, Status
+
+UpgradeStatus: TypeAlias = Literal["safe to roll", "safe after a full stop"]
 
 
 @dataclass
@@ -51,6 +54,12 @@ class Checked:
     def all_warnings(self) -> tuple[Diagnostic, ...]:
         """The warnings about the new version and about the upgrade."""
         return tuple(dict.fromkeys((*self.plan.new.warnings, *self.warnings)))
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether each mode is decided, for versions that are all given as specs."""
+        decided = bool(self.old) and all(self.verdict(mode)[0] != "unknown" for mode in MODES)
+        return decided and not self.plan.has_modules
 
     @property
     def safe(self) -> bool:

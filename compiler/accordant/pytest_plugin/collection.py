@@ -16,14 +16,15 @@ from typing import Any, TypeAlias
 
 import pytest
 
-from accordant.api.result import outcomes_of, part_of
-from accordant.api.verify import verify_all
-from accordant.command.checks import settings_of
+from accordant.api.functions import verify_all
+from accordant.api.results import outcomes_of, part_of
+from accordant.command.arguments import settings_of
 from accordant.command.options import command_line
 from accordant.deadline import OutOfTime
 from accordant.diagnostics import SpecError
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file
+from accordant.options.settings import VerifySettings
 from accordant.pipeline.sizes import known_names
 from accordant.report.ci.outcome import FAILING, Outcome
 from accordant.report.html.file import page_file
@@ -69,7 +70,8 @@ class SpecFile(pytest.File):
         try:
             options = command_line().parse_args(arguments)
             with page_file(options.report, "verify") as page:
-                settings = settings_of(options)  # shared by all specs, which have different sizes
+                # The options are shared by all specs, which have different sizes.
+                settings = settings_of(VerifySettings, options)
                 size = tuple(pair for pair in settings.size if pair[0] in self._sizes)
                 (result,) = verify_all(options.files, replace(settings, size=size))
                 page.end(partial(part_of, result))

@@ -13,10 +13,10 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.simulated import SimulatedCluster
 from accordant_runtime.contract import Message, NodeId
 
+from accordant.api.functions import simulate
+from accordant.api.results import SimulateResult
 from accordant.model.system import Model
-from accordant.pipeline.calls import PathLike
-from accordant.pipeline.replay import SimulateResult
-from accordant.pipeline.simulate import simulate
+from accordant.options.kinds import PathLike
 from accordant.testing.model_based.cast import Cast, Player
 from accordant.testing.model_based.monitor import PlayedMonitor
 

@@ -1,1 +1,4 @@
-"""Results as text, JSON, HTML, JUnit XML, SARIF and GitHub annotations."""
+"""Documents as text, HTML, JUnit XML and SARIF. Nothing here imports an engine.
+
+Start reading at `render.py`.
+"""

@@ -10,7 +10,7 @@ from accordant.report.ci.outcome import Outcome, Result, clean
 _ELEMENTS: dict[Result, str] = {
     "failed": "failure",
     "unknown": "error",
-    "mistake": "error",
+    "input error": "error",
     "skipped": "skipped",
 }
 

@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from accordant.report.ci.outcome import FAILING, Moment, Outcome, Place, clean
+from accordant.document.common import Located, Place
+from accordant.report.ci.outcome import FAILING, Outcome, clean
 
 SCHEMA = (
     "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
@@ -62,7 +63,9 @@ def sarif(
         },
         "invocations": [
             {
-                "executionSuccessful": not any(outcome.result == "mistake" for outcome in shown),
+                "executionSuccessful": not any(
+                    outcome.result == "input error" for outcome in shown
+                ),
                 "exitCode": exit_code,
             }
         ],
@@ -103,7 +106,9 @@ def _result(
         steps = [{"location": _location(step, place, root)} for step in outcome.steps]
         result["codeFlows"] = [{"threadFlows": [{"locations": steps}]}]
     if outcome.related:
-        result["relatedLocations"] = [_location(moment, place, root) for moment in outcome.related]
+        result["relatedLocations"] = [
+            _location(located, place, root) for located in outcome.related
+        ]
     return result
 
 
@@ -112,10 +117,10 @@ def _message(text: str) -> dict[str, str]:
     return {"text": clean(text).translate(_ESCAPES)}
 
 
-def _location(moment: Moment, default: Place, root: Path) -> dict[str, Any]:
+def _location(located: Located, default: Place, root: Path) -> dict[str, Any]:
     return {
-        "message": _message(moment.text),
-        "physicalLocation": _physical(moment.place or default, root),
+        "message": _message(located.text),
+        "physicalLocation": _physical(located.place or default, root),
     }
 
 

@@ -4,38 +4,34 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.report.ci.outcome import Moment, Outcome, Place, Result
-from accordant.report.text.upgrade import TITLES, Data, step_text, verdict_text
+from accordant.document.common import Located, Place
+from accordant.document.proofs import Upgrade
+from accordant.report.ci.outcome import Outcome, Result
+from accordant.report.text.upgrade import TITLES, step_text, verdict_text
 
 
-def of_upgrade(data: Data) -> Iterator[Outcome]:
+def of_upgrade(path: str, upgrade: Upgrade) -> Iterator[Outcome]:
     """Yield an outcome for each mode that was checked."""
-    upgrade = data["upgrade"]
-    for mode, title in TITLES.items():
-        one = upgrade[mode]
-        result: Result = "passed" if one["status"] == "proved" else "warning"
-        if one["status"] == "not checked":
+    for mode, one in upgrade.modes.items():
+        result: Result = "passed" if one.status == "proved" else "warning"
+        if one.status == "not checked":
             continue
-        if result != "passed" and mode == (upgrade["mode"] or "stop"):
-            result = "failed" if one["status"] == "refuted" else "unknown"
-        execution = one["execution"] or {
-            "place": None,
-            "text": "\n".join(one["details"]),
-            "steps": (),
-        }
+        if result != "passed" and mode == (upgrade.mode or "stop"):
+            result = "failed" if one.status == "refuted" else "unknown"
+        found = one.execution
         yield Outcome(
-            suite=data["file"],
+            suite=path,
             rule="upgrade",
-            name=f"{title} from {upgrade['versions'][-2]['file']}",
+            name=f"{TITLES[mode]} from {upgrade.versions[-2].file}",
             result=result,
-            message=f"{title}: {verdict_text(one)}",
-            place=_place(execution["place"]),
-            details=execution["text"],
-            steps=tuple(Moment(step_text(s), _place(s["place"])) for s in execution["steps"]),
+            message=f"{TITLES[mode]}: {verdict_text(one)}",
+            place=_start(found.place) if found else None,
+            details=found.text if found else "\n".join(one.details),
+            steps=tuple(Located(step_text(s), _start(s.place)) for s in found.steps)
+            if found
+            else (),
         )
 
 
-def _place(place: Data | None) -> Place | None:
-    if place is None:
-        return None
-    return Place(place["file"], place["line"], place["column"], place["line"], place["column"] + 1)
+def _start(place: Place | None) -> Place | None:
+    return place and Place(place.file, place.line, place.column, place.line, place.column + 1)

@@ -1,40 +1,39 @@
-"""Translation validation as outcomes."""
+"""The documents of `validate` and `build` as outcomes."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import replace
-from typing import Final
+from collections.abc import Iterator
 
-from accordant.report.ci.outcome import Outcome, Place, Result
+from accordant.document.common import Place
+from accordant.document.modules import Build, Part
+from accordant.report.ci.independent_checks import of_check
+from accordant.report.ci.outcome import Outcome, Result
+from accordant.report.text.build import comparison, undecided
 from accordant.report.text.validation import difference_lines, headline
-from accordant.translation.result import Check, Status
-
-_RESULTS: Final[Mapping[Status, Result]] = {
-    "validated": "passed",
-    "differs": "failed",
-    "undecided": "unknown",
-    "unsupported": "unknown",
-}
 
 
-def of_checks(checks: Sequence[Check], path: str) -> list[Outcome]:
-    """Return an outcome for each part of the module at `path`."""
-    return [
-        Outcome(
-            path,
-            "validation",
-            check.title,
-            _RESULTS[check.status],
-            headline(check),
-            None if check.line is None else Place(path, check.line, 1, check.line, 1),
-            "\n".join(difference_lines(check.difference)),
+def of_parts(parts: list[Part], path: str, open_: Result = "unknown") -> Iterator[Outcome]:
+    """Yield an outcome for each part of the module at `path`; an undecided one is `open_`."""
+    results: dict[str, Result] = {"validated": "passed", "differs": "failed"}
+    for part in parts:
+        result, details = results.get(part.status, open_), difference_lines(part.difference)
+        place = None if part.line is None else Place(path, part.line, 1, part.line, 1)
+        yield Outcome(
+            path, "validation", part.title, result, headline(part), place, "\n".join(details)
         )
-        for check in checks
-    ]
 
 
-def of_build(checks: Sequence[Check], path: str) -> list[Outcome]:
-    """Return the outcomes for `build`, which does not fail for a part that is not validated."""
-    outcomes = of_checks(checks, path)
-    return [replace(one, result="warning") if one.result == "unknown" else one for one in outcomes]
+def of_build(document: Build) -> Iterator[Outcome]:
+    """Yield the outcomes of `build`, which does not fail for a check that is undecided."""
+    spec, module = document.file, document.module
+    if document.validation is not None:
+        yield from of_parts(document.validation.checks, module, "warning")
+    if document.status == "current":
+        yield Outcome(spec, "module", module, "passed", "up to date")
+    elif document.status != "written":
+        result: Result = "failed" if document.status == "stale" else "unknown"
+        yield Outcome(spec, "module", module, result, comparison(document))
+    elif document.check is not None:
+        yield from of_check(document.check, spec, "warning")
+    for name, message in undecided(document).items():
+        yield Outcome(spec, "module", f"{module}: {name}", "unknown", message)

@@ -1,316 +1,256 @@
-"""Verdicts as outcomes, from which the reports for other tools are written.
+"""The documents of `verify` and `infer` as outcomes.
 
-What is not all well here is exactly what makes a command's exit code other than 0.
+An outcome fails exactly where the command's exit code is not 0.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
+from typing import Final
 
-from accordant.diagnostics import Diagnostic, Severity, Span
-from accordant.model.system import Eventuality, Model, Possibility
-from accordant.report.ci.outcome import Moment, Outcome, Place
-from accordant.report.ci.outcome import Result as Judged
+from accordant.document.common import Action, Diagnostic, Execution, Located
+from accordant.document.proofs import (
+    Fact,
+    Inference,
+    Linearizability,
+    ModelChecked,
+    Obligation,
+    Property,
+    Scenario,
+    Verification,
+)
+from accordant.report.ci.independent_checks import of_check
+from accordant.report.ci.outcome import Outcome, Result
+from accordant.report.ci.upgrade import of_upgrade
+from accordant.report.text.infer import notes
 from accordant.report.text.instances import (
-    assumed,
-    ending,
+    event_text,
+    execution_lines,
     gaps,
-    loss_warning,
-    next_command,
+    linearizability_text,
     seen,
     skipped,
 )
 from accordant.report.text.plurals import plural
-from accordant.verdict import (
-    FactProved,
-    FactRefuted,
-    FactResult,
-    Impossible,
-    LinearizabilityResult,
-    NotReached,
-    ObligationResult,
-    Possible,
-    PropertyResult,
-    Proved,
-    Reachable,
-    Refuted,
-    Report,
-    ScenarioResult,
-    Trace,
-    Unknown,
-)
 
-
-def place_of(span: Span | None) -> Place | None:
-    """Return a place of a spec."""
-    if span is None:
-        return None
-    return Place(span.source.path, span.line, span.column, span.end_line, span.end_column)
+_RESULTS: Final[Mapping[str, Result]] = {
+    "proved": "passed",
+    "holds": "passed",
+    "happens": "passed",
+    "refuted": "failed",
+    "does not happen": "failed",
+    "unknown": "unknown",
+}
 
 
 def of_diagnostics(diagnostics: Iterable[Diagnostic]) -> Iterator[Outcome]:
-    """Yield an outcome for each mistake in a spec."""
-    for diagnostic in diagnostics:
-        span = diagnostic.span
+    """Yield an outcome for each error in a spec, and each warning."""
+    for one in diagnostics:
         yield Outcome(
-            suite=span.source.path,
-            rule=diagnostic.code.value,
-            name=f"{diagnostic.code.value} at line {span.line}",
-            result="mistake" if diagnostic.severity is Severity.ERROR else "warning",
-            message=diagnostic.message,
-            place=place_of(span),
-            details="" if diagnostic.help is None else f"help: {diagnostic.help}",
-            related=tuple(Moment(label.text, place_of(label.span)) for label in diagnostic.labels),
+            suite=one.place.file,
+            rule=one.code,
+            name=f"{one.code} at line {one.place.line}",
+            result="input error" if one.severity == "error" else "warning",
+            message=one.message,
+            place=one.place,
+            details="" if one.help is None else f"help: {one.help}",
+            related=tuple(one.labels),
         )
 
 
-def moments(model: Model, trace: Trace) -> tuple[Moment, ...]:
+def steps_of(actions: list[Action], execution: Execution) -> tuple[Located, ...]:
     """Return the steps of an execution, each with the place of its handler."""
-    from accordant.report.text.executions import describe_steps
-
-    return tuple(
-        Moment(str(text), place_of(step.action.span))
-        for text, step in zip(describe_steps(model, trace), trace.steps, strict=True)
-    )
+    places = {action.name: action.place for action in actions}
+    return tuple(Located(event_text(step), places.get(step.action)) for step in execution.steps)
 
 
-def told(model: Model, trace: Trace, again: bool = False) -> str:
-    """Return an execution as text, with its diagram. `again`: see `trace_text`."""
-    from accordant.report.text.executions import trace_diagram, trace_text
-
-    return f"{trace_text(model, trace, again)}\n\n{trace_diagram(model, trace)}"
+def violated(name: str, execution: Execution) -> str:
+    """Return the message on a counterexample."""
+    return f"{name} is violated by an execution of {plural(len(execution.steps), 'step')}"
 
 
-def _broken(model: Model, execution: Reachable) -> tuple[str, str, tuple[Moment, ...]]:
-    """Return what is said of an execution that breaks something: message, details and steps."""
-    from accordant.report.text.links import exclusion_lines
-
-    steps = plural(len(execution.trace.steps), "step")
-    message = f"{execution.name} is violated by an execution of {steps}"
-    details = "\n".join((told(model, execution.trace), *exclusion_lines(model, execution)))
-    return message, details, moments(model, execution.trace)
-
-
-# --- verify and build ---------------------------------------------------------------------------
-
-
-def of_report(report: Report, path: str) -> Iterator[Outcome]:
-    """Yield an outcome for each verdict on the spec at `path`, and for what makes it hollow."""
-    yield from (_fact(path, result) for result in report.facts)
-    own = (r for r in report.properties if r.property.name not in report.inferred.names)
-    yield from (_property(report, path, result) for result in own)
-    yield from (_linearizable(report, path, result) for result in report.linearizabilities)
-    yield from _others(report, path)
-    for possible in report.possibilities:
-        outcome = _in_instances(report, path, "possible", possible.possibility, possible.verdict)
-        yield replace(
-            outcome, details="\n".join((outcome.details, *assumed(report.model, possible)))
-        )
-        if isinstance(stuck := possible.with_loss, Reachable):
+def of_verification(document: Verification) -> Iterator[Outcome]:
+    """Yield an outcome for each verdict and each finding."""
+    path, name = document.file, document.protocol
+    yield from of_diagnostics(document.diagnostics)
+    yield from (_fact(path, one) for one in document.facts)
+    own = (one for one in document.properties if one.name not in document.inferred)
+    yield from (_property(document, one) for one in own)
+    yield from (_linearizable(document, one) for one in document.linearizabilities)
+    yield from _actions(document)
+    for one in document.possibilities:
+        outcome = _liveness(document, "possible", one)
+        yield replace(outcome, details="\n".join((outcome.details, *one.assumes)))
+        if one.warning is not None:
             yield replace(
                 outcome,
-                name=f"{outcome.name} with lost messages",
+                name=f"{one.name} with lost messages",
                 result="warning",
-                message=loss_warning(possible) or "",
-                details=told(report.model, stuck.trace),
-                steps=moments(report.model, stuck.trace),
+                message=one.warning.text,
+                details=one.warning.execution.text,
+                steps=steps_of(document.actions, one.warning.execution),
             )
-    for due in report.eventualities:
-        yield _in_instances(report, path, "eventually", due.eventuality, due.verdict)
-    yield from (_scenario(report, path, result) for result in report.scenarios)
-    for finding in report.findings:
-        mild: Judged = "unknown" if finding.undecided else "note"
-        yield Outcome(
-            path,
-            finding.kind,
-            finding.name,
-            "failed" if finding.severity == "error" else mild,
-            finding.message,
-            place_of(finding.span),
-        )
+    yield from (_liveness(document, "eventually", one) for one in document.eventualities)
+    yield from (_scenario(document, one) for one in document.scenarios)
+    for finding in document.findings:
+        result: Result = "unknown" if finding.undecided else "note"
+        result = "failed" if finding.severity == "error" else result
+        yield Outcome(path, finding.kind, finding.name, result, finding.message, finding.place)
+    if document.status == "nothing claimed":
+        yield Outcome(path, "claims", name, "unknown", f"{name} has no claims to check")
+    if document.upgrade is not None:
+        yield from of_upgrade(path, document.upgrade)
+    if document.check is not None:
+        yield from of_check(document.check, path)
 
 
-def _fact(path: str, result: FactResult) -> Outcome:
-    verdicts: dict[type, Judged] = {FactProved: "passed", FactRefuted: "failed", Unknown: "unknown"}
-    match result.verdict:
-        case FactProved():
-            message = "proved"
-        case FactRefuted(explanation=explanation):
-            message = f"{result.name} is refuted: {explanation}"
-        case Unknown(reason=reason):
-            message = f"{result.name} is not proved: {reason}"
-    name = result.name if result.kind == "fact" else f"{result.name} is {result.kind}"
-    judged, place = verdicts[type(result.verdict)], place_of(result.span)
-    return Outcome(path, "fact", name, judged, message, place)
-
-
-def _property(report: Report, path: str, result: PropertyResult) -> Outcome:
-    property_, own = result.property, _obligations(report, result.property.name)
-    steps: tuple[Moment, ...] = ()
-    judged: Judged = "unknown"
-    if isinstance(result.execution, Reachable) and result.status == "refuted":
-        judged = "failed"
-        message, details, steps = _broken(report.model, result.execution)
-        for other in result.others:
-            details += f"\n\nAnother counterexample:\n\n{told(report.model, other.trace)}"
-    elif result.status == "proved" and report.vacuity is not None:
-        judged, details = "failed", ""
-        message = f"{property_.name} holds only vacuously: {report.vacuity.message}"
-    elif result.status == "proved":
-        judged, message, details = "passed", "proved", ""
-        if result.rests_on:
-            lines = ", ".join(str(line) for line in sorted({s.line for s in result.rests_on}))
-            message += f", under the spec's assumptions (line {lines})"
+def of_inference(document: Inference) -> Iterator[Outcome]:
+    """Yield the one outcome of `infer`."""
+    about = document.file, "invariants", document.protocol
+    if document.complete:
+        count = plural(len(document.invariants), "inferred invariant")
+        yield Outcome(*about, "passed", f"proved with {count}")
     else:
-        open_ = [r for r in own if not isinstance(r.verdict, Proved)]
-        if any(isinstance(r.verdict, Refuted) for r in open_):
-            judged = "failed"
-        message, details = _unproved(report, property_.name, open_, result.execution)
-    return Outcome(
-        suite=path,
-        rule=property_.kind,
-        name=property_.name,
-        result=judged,
-        message=message,
-        place=place_of(property_.span),
-        details=details,
-        steps=steps,
-        seconds=sum(r.seconds for r in own),
+        message = f"{document.protocol} is not proved: {document.reason or 'the prover gave up'}"
+        details = "\n".join(notes(document.reason, document.text, document.state))
+        yield Outcome(*about, "unknown", message, details=details)
+
+
+def _fact(path: str, one: Fact) -> Outcome:
+    message = {
+        "proved": "proved",
+        "refuted": f"{one.name} is refuted: {one.explanation}",
+        "unknown": f"{one.name} is not proved: {one.reason}",
+    }[one.status]
+    name = one.name if one.kind == "fact" else f"{one.name} is {one.kind}"
+    return Outcome(path, "fact", name, _RESULTS[one.status], message, one.place)
+
+
+def _refuted(
+    document: Verification, outcome: Outcome, one: Property | Linearizability, found: Execution
+) -> Outcome:
+    return replace(
+        outcome,
+        result="failed",
+        message=violated(one.name, found),
+        details="\n".join(execution_lines(found, one.excluded_by)),
+        steps=steps_of(document.actions, found),
     )
 
 
-def _linearizable(report: Report, path: str, result: LinearizabilityResult) -> Outcome:
-    from accordant.report.text.linearizability import remarks, verdict_text
+def _property(document: Verification, one: Property) -> Outcome:
+    own = [obligation for obligation in document.obligations if obligation.name == one.name]
+    seconds = sum(obligation.seconds for obligation in own)
+    outcome = Outcome(document.file, one.kind, one.name, "passed", "proved", one.place)
+    outcome = replace(outcome, seconds=seconds)
+    if one.status == "refuted" and one.execution is not None:
+        outcome = _refuted(document, outcome, one, one.execution)
+        others = "".join(f"\n\nAnother counterexample:\n\n{other.text}" for other in one.others)
+        return replace(outcome, details=outcome.details + others)
+    if one.status != "proved":
+        open_ = [obligation for obligation in own if obligation.status != "proved"]
+        result, details = _unproved(open_, one.searched if one.checked else None)
+        why = ": not inductive" if result == "failed" else ""
+        why = why if open_ else ": its proof depends on an unproved claim"
+        return replace(
+            outcome, result=result, message=f"{one.name} is not proved{why}", details=details
+        )
+    for finding in document.findings:
+        if finding.severity == "error" and finding.kind in ("inconsistent", "no_initial_state"):
+            message = f"{one.name} holds only vacuously: {finding.message}"
+            return replace(outcome, result="failed", message=message)
+    if lines := ", ".join(map(str, sorted({a.place.line for a in one.rests_on}))):
+        return replace(outcome, message=f"proved, under the spec's assumptions (line {lines})")
+    return outcome
 
-    name, details, steps = result.claim.name, "\n".join(remarks(result)), tuple[Moment, ...]()
-    judged: Judged = "unknown" if result.status == "unknown" else "passed"
-    message = verdict_text(result)
-    if isinstance(result.verdict, Reachable):
-        judged = "failed"
-        message, details, steps = _broken(report.model, result.verdict)
-    elif result.marks is not None and result.misplaced is None:
-        marks = _property(report, path, result.marks)
-        if marks.result != "passed":
-            judged, message = marks.result, f"{marks.message}; model checking: {message}"
-            details = f"{marks.details}\n\n{details}"
-    return Outcome(
-        path, "linearizable", name, judged, message, place_of(result.claim.span), details, steps
+
+def _linearizable(document: Verification, one: Linearizability) -> Outcome:
+    message, details = linearizability_text(one), "\n".join(one.remarks)
+    result = _RESULTS[one.status]
+    outcome = Outcome(document.file, "linearizable", one.name, result, message, one.place, details)
+    if one.execution is not None:
+        return _refuted(document, outcome, one, one.execution)
+    marks = None if one.marks is None or one.misplaced else _property(document, one.marks)
+    if marks is None or marks.result == "passed":
+        return outcome
+    message, details = (
+        f"{marks.message}; model checking: {message}",
+        f"{marks.details}\n\n{details}",
     )
+    return replace(outcome, result=marks.result, message=message, details=details)
 
 
-def _obligations(report: Report, name: str) -> list[ObligationResult]:
-    return [result for result in report.obligations if result.obligation.name == name]
-
-
-def _unproved(
-    report: Report,
-    name: str,
-    results: list[ObligationResult],
-    execution: Reachable | NotReached | None,
-) -> tuple[str, str]:
-    """Return a sentence and the details on what is neither proved nor broken by an execution."""
-    from accordant.report.text.executions import counterexample_text
-
-    message = f"{name} is not proved"
-    if not results:
-        message += ": its proof depends on an unproved claim"
+def _unproved(obligations: list[Obligation], searched: str | None = None) -> tuple[Result, str]:
+    """Return the result and the details of some obligations that are not proved."""
     parts = []
-    for result in results:
-        action = result.obligation.action
-        where = "the initial state" if action is None else action.name
-        match result.verdict:
-            case Refuted(counterexample=found):
-                parts += [f"{where} violates it:", counterexample_text(report.model, found), ""]
-            case Unknown(reason=reason):
-                parts.append(f"{where}: unknown: {reason}")
-            case Proved():
-                pass
-    if any(isinstance(result.verdict, Refuted) for result in results):
-        message += ": not inductive"
-    if isinstance(execution, NotReached):
-        parts.append(f"No violating execution was found: {execution.bound}.")
-    return message, "\n".join(parts).rstrip()
+    for one in obligations:
+        where = one.action or "the initial state"
+        if one.counterexample is not None:
+            parts += [f"{where} violates it:", one.counterexample.text, ""]
+        else:
+            parts.append(f"{where}: unknown: {one.reason}")
+    if searched is not None:
+        parts.append(f"No violating execution was found: {searched}.")
+    refuted = any(one.status == "refuted" for one in obligations)
+    return "failed" if refuted else "unknown", "\n".join(parts).rstrip()
 
 
-def _others(report: Report, path: str) -> Iterator[Outcome]:
-    """Yield outcomes for obligations of which no property has the verdict.
+def _actions(document: Verification) -> Iterator[Outcome]:
+    """Yield outcomes for the obligations that no verdict on a claim covers.
 
     They are those of selected actions, and those that the encoding adds and that are not proved.
     """
-    known = {result.property.name for result in report.properties}
-    known |= {result.claim.name for result in report.linearizabilities}
-    groups: dict[str, list[ObligationResult]] = {}
-    for result in report.obligations:
-        if result.obligation.name not in known:
-            action = result.obligation.action
-            chosen = action is not None and action.name in report.selected
-            name = action.name if chosen and action is not None else result.obligation.name
-            if chosen or not isinstance(result.verdict, Proved):
-                groups.setdefault(name, []).append(result)
-    for name, results in groups.items():
-        open_ = [r for r in results if not isinstance(r.verdict, Proved)]
+    known = {one.name for one in document.properties} | {c.name for c in document.linearizabilities}
+    groups: dict[str, list[Obligation]] = {}
+    for one in (one for one in document.obligations if one.name not in known):
+        if one.action is not None and one.action in document.selected:
+            groups.setdefault(one.action, []).append(one)
+        elif one.status != "proved":
+            groups.setdefault(one.name, []).append(one)
+    for name, group in groups.items():
+        result: Result = "passed"
         message, details = "preserves every property, if all hold before the step", ""
-        judged: Judged = "passed"
-        if open_:
-            refuted = any(isinstance(r.verdict, Refuted) for r in open_)
-            judged = "failed" if refuted else "unknown"
-            lost = ", ".join(dict.fromkeys(r.obligation.name for r in open_))
-            message = f"{name} does not preserve {lost}"
-            details = _unproved(report, lost, open_, None)[1]
-        action = results[0].obligation.action
-        place = place_of(None if action is None else action.span)
-        seconds = sum(r.seconds for r in results)
-        yield Outcome(path, "action", name, judged, message, place, details, seconds=seconds)
+        if open_ := [one for one in group if one.status != "proved"]:
+            result, details = _unproved(open_)
+            message = f"{name} does not preserve {', '.join(dict.fromkeys(o.name for o in open_))}"
+        place = next((a.place for a in document.actions if a.name == group[0].action), None)
+        seconds = sum(one.seconds for one in group)
+        yield Outcome(
+            document.file, "action", name, result, message, place, details, seconds=seconds
+        )
 
 
-def _in_instances(
-    report: Report,
-    path: str,
-    rule: str,
-    claim: Possibility | Eventuality,
-    verdict: Possible | Reachable | Unknown,
-) -> Outcome:
-    name, place = claim.name, place_of(claim.span)
-    details, steps = "", tuple[Moment, ...]()
-    match verdict:
-        case Possible(instances=instances):
-            judged: Judged = "passed"
-            message = "holds in these instances; not a proof for every number of nodes"
-            message += gaps([verdict])
-            details = "\n".join((*map(seen, instances), *map(skipped, verdict.skipped)))
-        case Reachable(trace=trace, endless=endless):
-            judged = "failed"
-            count = plural(len(trace.steps), "step")
-            message = f"{name} becomes unreachable after an execution of {count}"
-            details = told(report.model, trace, again=endless is not None)
-            steps = moments(report.model, trace)
-            if endless is not None:
-                message = (
-                    f"{name} is violated by a fair execution: {ending(endless, len(trace.steps))}"
-                )
-        case Unknown(reason=reason):
-            judged, message = "unknown", f"{name} is not decided: {reason}"
-            details = f"next: {command}" if (command := next_command(path, name, verdict)) else ""
-    return Outcome(path, rule, name, judged, message, place, details, steps)
+def _liveness(document: Verification, rule: str, one: ModelChecked) -> Outcome:
+    name, steps = one.name, tuple[Located, ...]()
+    if one.execution is not None:
+        details, steps = one.execution.text, steps_of(document.actions, one.execution)
+        message = f"{name} becomes unreachable after an execution of {plural(len(steps), 'step')}"
+        if one.lasso is not None:
+            message = f"{name} is violated by a fair execution: {one.lasso.text}"
+            details = details.removesuffix(f"\n\n{one.lasso.text}")
+    elif one.status == "holds":
+        message = f"holds in these instances; not a proof for every number of nodes{gaps([one])}"
+        details = "\n".join((*map(seen, one.instances), *map(skipped, one.skipped)))
+    else:
+        message = f"{name} is not decided: {one.reason}"
+        details = "" if one.next is None else f"next: {one.next}"
+    result = _RESULTS[one.status]
+    return Outcome(document.file, rule, name, result, message, one.place, details, steps)
 
 
-def _scenario(report: Report, path: str, result: ScenarioResult) -> Outcome:
-    scenario, details, steps = result.scenario, "", tuple[Moment, ...]()
-    place = place_of(scenario.span)
-    match result.verdict:
-        case Reachable(trace=trace):
-            judged: Judged = "passed"
-            message = f"happens ({plural(len(trace.steps), 'step')})"
-            if isinstance(scenario.expectation, str):
-                judged = "failed"
-                message = f"{scenario.name} happens, and violates {scenario.expectation}"
-                details, steps = told(report.model, trace), moments(report.model, trace)
-        case Impossible(span=span, reason=reason, bound=bound):
-            judged = "failed"
-            message = f"{scenario.name} does not happen: {reason} ({bound})"
-            place = place_of(span) or place
-        case Unknown(reason=reason):
-            judged, message = "unknown", f"{scenario.name} is not decided: {reason}"
-    name = scenario.name
-    return Outcome(path, "scenario", name, judged, message, place, details, steps)
+def _scenario(document: Verification, one: Scenario) -> Outcome:
+    about, found = (document.file, "scenario", one.name), one.execution
+    if found is not None and one.violates is not None:
+        message, steps = (
+            f"{one.name} happens, and violates {one.violates}",
+            steps_of(document.actions, found),
+        )
+        return Outcome(*about, "failed", message, one.place, found.text, steps)
+    if found is not None:
+        message = f"happens ({plural(len(found.steps), 'step')})"
+    elif one.status == "unknown":
+        message = f"{one.name} is not decided: {one.reason}"
+    else:
+        message = f"{one.name} does not happen: {one.reason} ({one.searched})"
+    return Outcome(*about, _RESULTS[one.status], message, one.impossible or one.place)

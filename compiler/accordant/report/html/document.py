@@ -23,6 +23,15 @@ Lines: TypeAlias = tuple[int, int]
 """The first and the last line of something in the spec, from 1."""
 
 
+def tone_of(status: str) -> Tone:
+    """Return how a status is shown."""
+    good = ("proved", "holds", "happens", "kept", "as expected", "no violation", "conforms")
+    bad = ("refuted", "vacuous", "unreachable handler", "not inductive", "does not happen")
+    return (
+        "good" if status in good else "bad" if status in (*bad, "violation", "deviates") else "open"
+    )
+
+
 @dataclass(frozen=True, slots=True)
 class Claim:
     """A claim and the verdict on it.

@@ -1,4 +1,4 @@
-"""Executions for a page, from those that are printed as JSON (`tell.narrate`).
+"""Executions for a page, from those of a document.
 
 There a state is what has changed, and what was sent is a text. Here each change has its value
 before, and each message the step in which it was sent.
@@ -6,19 +6,37 @@ before, and each message the step in which it was sent.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
+from msgspec.structs import asdict
+
+from accordant.document import common
+from accordant.document.proofs import Counterexample
 from accordant.report.html.document import Change, Execution, Kind, Lines, Step, Tone
 
-Data: TypeAlias = Mapping[str, Any]
 Handlers: TypeAlias = Mapping[str, Lines | None]
 """Every action by its name (`Acceptor.on_prepare`), with the lines of its handler if it has one."""
 
 
+def sentence(words: str) -> str:
+    """Return words that begin with a capital."""
+    return f"{words[:1].upper()}{words[1:]}"
+
+
+def lines_of(place: common.Place | None) -> Lines | None:
+    """Return the lines of a place in the spec, if there is one."""
+    return None if place is None else (place.line, place.end_line)
+
+
+def handlers_of(actions: Sequence[common.Action]) -> Handlers:
+    """Return the lines of each action's handler. Crashes and the like have none."""
+    return {a.name: lines_of(a.place) if ".on_" in a.name else None for a in actions}
+
+
 def execution(
-    data: Data,
+    data: common.Execution,
     handlers: Handlers,
     *,
     title: str,
@@ -27,17 +45,17 @@ def execution(
     ending: str = "",
     ending_lines: Lines | None = None,
 ) -> Execution:
-    """Return an execution, of what `narrate.trace_data` makes of it."""
+    """Return an execution."""
     steps: list[Step] = []
-    now = dict(data["initial"])
-    for step in data["steps"]:
+    now = dict(data.initial)
+    for step in data.steps:
         steps.append(_step(step, steps, now, handlers))
-        now |= step["changed"]["variables"]
+        now |= step.changed.variables
     return Execution(
         title=title,
         tone=tone,
-        nodes=_nodes(data["elements"], steps, handlers),
-        initial=data["initial"],
+        nodes=_nodes(data.elements, steps, handlers),
+        initial=data.initial,
         steps=tuple(steps),
         remarks=tuple(remarks),
         facts=_facts(data),
@@ -47,45 +65,43 @@ def execution(
 
 
 def broken_step(
-    data: Data, handlers: Handlers, *, title: str, remarks: Sequence[str], ending: str
+    data: Counterexample, handlers: Handlers, *, title: str, remarks: Sequence[str], ending: str
 ) -> Execution:
     """Return a counterexample: a state, and the one step after which something does not hold."""
-    steps = [] if data["step"] is None else [data["step"] | {"changed": _changed(data)}]
-    before = {**data["initial"], **data["before"]["variables"]}
-    states = {**data, "initial": before, "steps": steps}
+    changed = data.changed or common.State({}, [])
+    steps = [] if data.step is None else [common.Step(**asdict(data.step), changed=changed)]
+    before, parameters = data.initial | data.before.variables, data.parameters or {}
+    states = common.Execution(data.elements, parameters, data.constants, before, steps, changed, "")
     found = execution(states, handlers, title=title, tone="bad", remarks=remarks, ending=ending)
-    return replace(found, past=tuple(data["before"]["records"]))
+    return replace(found, past=tuple(data.before.records))
 
 
-def _changed(data: Data) -> Data:
-    changed: Data = data.get("changed", {"variables": {}, "records": []})
-    return changed
-
-
-def _step(data: Data, earlier: Sequence[Step], now: Data, handlers: Handlers) -> Step:
+def _step(
+    data: common.Step, earlier: Sequence[Step], now: Mapping[str, str], handlers: Handlers
+) -> Step:
     kind, event = _kind(data)
     return Step(
-        node=data["node"],
+        node=data.node,
         kind=kind,
         event=event,
         name=event.partition("(")[0],
-        sender=data["sender"],
-        sent=None if data["sender"] is None else _sent(data["sender"], event, data, earlier),
-        choices=tuple(data["choices"]),
+        sender=data.sender,
+        sent=None if data.sender is None else _sent(data.sender, event, data, earlier),
+        choices=tuple(data.choices),
         changes=tuple(
             Change(place, now.get(place, ""), value)
-            for place, value in data["changed"]["variables"].items()
+            for place, value in data.changed.variables.items()
         ),
-        records=tuple(data["changed"]["records"]),
-        lines=handlers.get(data["action"]),
+        records=tuple(data.changed.records),
+        lines=handlers.get(data.action),
         up=_up(data),
-        duplicate=data.get("duplicate_of") is not None,
+        duplicate=data.duplicate_of is not None,
     )
 
 
-def _up(data: Data) -> bool | None:
+def _up(data: common.Step) -> bool | None:
     """Return whether the node is up after a step that changes that."""
-    phase = data["changed"]["variables"].get(f"{data['node']}.phase")
+    phase = data.changed.variables.get(f"{data.node}.phase")
     return None if phase is None else phase != "Down"
 
 
@@ -97,29 +113,31 @@ _EVENTS: Mapping[str, Kind] = {
 }
 
 
-def _kind(data: Data) -> tuple[Kind, str]:
+def _kind(data: common.Step) -> tuple[Kind, str]:
     """Return what kind of step it is, and its event without the word that says so."""
-    event = data["event"]
+    event = data.event
     if event.startswith("crash"):
         return "crash", event
     for words, kind in _EVENTS.items():
         if event.startswith(words):
-            return ("message" if data["sender"] else kind), event.removeprefix(words)
+            return ("message" if data.sender else kind), event.removeprefix(words)
     return "other", event
 
 
-def _sent(sender: str, message: str, data: Data, earlier: Sequence[Step]) -> int | None:
+def _sent(sender: str, message: str, data: common.Step, earlier: Sequence[Step]) -> int | None:
     """Return the index of the step that sent what this one receives: the last that did."""
     sent = f"sent {message} from {sender}"
     everybody = f"{sent} to every "
     for index in reversed(range(len(earlier))):
         for record in earlier[index].records:
-            if record in (sent, f"{sent} to {data['node']}") or record.startswith(everybody):
+            if record in (sent, f"{sent} to {data.node}") or record.startswith(everybody):
                 return index
     return None
 
 
-def _nodes(elements: Data, steps: Sequence[Step], handlers: Handlers) -> dict[str, tuple[str, ...]]:
+def _nodes(
+    elements: Mapping[str, Iterable[str]], steps: Sequence[Step], handlers: Handlers
+) -> dict[str, tuple[str, ...]]:
     """Return by role, in the order of the spec, the nodes that take part."""
     taking_part = {step.node for step in steps} | {step.sender for step in steps}
     roles = {name.partition(".")[0] for name in handlers}
@@ -131,16 +149,16 @@ def _nodes(elements: Data, steps: Sequence[Step], handlers: Handlers) -> dict[st
     return {role: nodes for role, nodes in found.items() if nodes}
 
 
-def _facts(data: Data) -> dict[str, str]:
+def _facts(data: common.Execution) -> dict[str, str]:
     """Return what there is besides nodes, as text."""
     facts: dict[str, str] = {}
-    for name, elements in data["elements"].items():
+    for name, elements in data.elements.items():
         if isinstance(elements, dict):
             facts[name] = ", ".join(f"{key}: {value}" for key, value in elements.items())
         else:
             facts[name] = ", ".join(elements)
-    facts |= {name: str(value) for name, value in data.get("parameters", {}).items()}
-    return facts | dict(data["constants"])
+    facts |= {name: str(value) for name, value in data.parameters.items()}
+    return facts | dict(data.constants)
 
 
 def interleaved(steps: Sequence[Step]) -> tuple[Step, ...]:

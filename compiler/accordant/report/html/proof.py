@@ -1,10 +1,11 @@
-"""The dependency graph of a proof and the next step after a failed one, from the JSON report."""
+"""The dependency graph of a proof and the next step after a failed one."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Final
+from typing import Final
 
+from accordant.document.proofs import Node, Relevant, Verification
 from accordant.report.html.document import GraphNode, NextStep, Tone
 from accordant.report.text.plurals import plural
 
@@ -17,31 +18,29 @@ _TONES: Final[Mapping[str, Tone]] = {
 """By status, from the best to the worst."""
 
 
-def graph_of(
-    data: Mapping[str, Any], execution: Callable[[str], int | None]
-) -> tuple[GraphNode, ...]:
+def graph_of(data: Verification, execution: Callable[[str], int | None]) -> tuple[GraphNode, ...]:
     """Return the graph; nothing if it has no edge and the proof did not fail."""
-    if data["failure"] is None and not any(node["needs"] for node in data["graph"]):
+    if data.failure is None and not any(node.needs for node in data.graph):
         return ()
     boxes = _boxes(data)
-    members: dict[str, list[Mapping[str, Any]]] = {}
-    for node in data["graph"]:
-        members.setdefault(boxes.get(node["name"], node["name"]), []).append(node)
+    members: dict[str, list[Node]] = {}
+    for node in data.graph:
+        members.setdefault(boxes.get(node.name, node.name), []).append(node)
     nodes = []
     for name, group in members.items():
-        worst = max(group, key=lambda node: list(_TONES).index(node["status"]))
-        needs = (boxes.get(other, other) for node in group for other in node["needs"])
-        actions = (action or "the initial state" for node in group for action in node["open"])
-        shown = (execution(node["name"]) for node in group)
-        named = (f"{n['name']} ({n['status']})" for n in group if n["status"] == worst["status"])
+        worst = max(group, key=lambda node: list(_TONES).index(node.status))
+        needs = (boxes.get(other, other) for node in group for other in node.needs)
+        actions = (action or "the initial state" for node in group for action in node.open)
+        shown = (execution(node.name) for node in group)
+        named = (f"{n.name} ({n.status})" for n in group if n.status == worst.status)
         nodes.append(
             GraphNode(
                 name=name,
-                kind=worst["kind"],
-                inferred=worst["inferred"],
-                status=worst["status"],
-                tone=_TONES[worst["status"]],
-                text="; ".join(named) if len(group) > 1 else worst["text"],
+                kind=worst.kind,
+                inferred=worst.inferred,
+                status=worst.status,
+                tone=_TONES[worst.status],
+                text="; ".join(named) if len(group) > 1 else worst.text,
                 needs=tuple(other for other in dict.fromkeys(needs) if other != name),
                 open=tuple(dict.fromkeys(actions)),
                 execution=next((index for index in shown if index is not None), None),
@@ -50,15 +49,15 @@ def graph_of(
     return tuple(nodes)
 
 
-def _boxes(data: Mapping[str, Any]) -> dict[str, str]:
+def _boxes(data: Verification) -> dict[str, str]:
     """Return one name for all assertions of a handler that has several.
 
     Every obligation of a handler assumes all of them, so separate nodes would only multiply edges.
     """
     handlers: dict[str, list[str]] = {}
-    for obligation in data["obligations"]:
-        if obligation["kind"] == "assertion":
-            handlers.setdefault(obligation["action"], []).append(obligation["name"])
+    for obligation in data.obligations:
+        if obligation.kind == "assertion" and obligation.action is not None:
+            handlers.setdefault(obligation.action, []).append(obligation.name)
     return {
         name: f"{action}: {len(names)} asserts"
         for action, names in handlers.items()
@@ -67,25 +66,24 @@ def _boxes(data: Mapping[str, Any]) -> dict[str, str]:
     }
 
 
-def next_step(data: Mapping[str, Any]) -> NextStep | None:
+def next_step(data: Verification) -> NextStep | None:
     """Return the open obligation with its relevant state, and the next command."""
-    failure = data["failure"]
+    failure = data.failure
     if failure is None:
         return None
-    state, checked = failure["relevant"] or {}, failure["checked"] or {"complete": ()}
+    state = failure.relevant or Relevant([], [], "", [], [])
+    complete = [] if failure.checked is None else failure.checked.complete
     lines = {
-        "inference gave up": [failure["inference"]],
-        "checked completely": [
-            f"{one['sizes']} ({plural(one['states'], 'state')})" for one in checked["complete"]
-        ]
+        "inference gave up": [failure.inference or ""],
+        "checked completely": [f"{one.sizes} ({plural(one.states, 'state')})" for one in complete]
         or ["no instance"],
-        "open claim": [failure["name"]],
-        "where": state.get("where", ()),
-        "before": state.get("before", ()),
-        "step": [state.get("step") or failure["action"]],
-        "after": state.get("after", ()),
-        "false for": state.get("instance", ()),
+        "open claim": [failure.name or ""],
+        "where": state.where,
+        "before": state.before,
+        "step": [state.step or failure.action or ""],
+        "after": state.after,
+        "false for": state.instance,
     }
     given = {label: tuple(items) for label, items in lines.items() if any(items)}
-    name = failure["name"] or ""
-    return NextStep(_boxes(data).get(name, name), given, failure["advice"], failure["command"])
+    name = failure.name or ""
+    return NextStep(_boxes(data).get(name, name), given, failure.advice, failure.command)

@@ -1,241 +1,165 @@
-"""The results of `explore` and `simulate` as parts of a page."""
+"""The documents of `explore`, `simulate` and `check-trace` as parts of a page."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Final, TypeAlias
+from collections.abc import Collection, Iterator, Mapping
+from typing import Final
 
-from accordant_runtime.contract import Module
-from accordant_runtime.schedule import Schedule
-from accordant_runtime.simulation.replay import replay
-from accordant_runtime.step import Tick
-
-from accordant.conformance import Monitor, Violation
-from accordant.conformance.coverage import handlers
-from accordant.frontend import Compiled
-from accordant.model.system import Model
-from accordant.report.html.document import Claim, Execution, Lines, Part, Spec, Tone
-from accordant.report.html.executions import execution
-from accordant.report.html.step_log import Diary, Watched
-from accordant.report.html.verify import handlers_of, sentence
-from accordant.report.json.verify import actions_data
+from accordant.document import common
+from accordant.document.runs import Exploration, Instance, Replay, Simulation, TraceCheck
+from accordant.report.html.document import Claim, Execution, Lines, Part, Tone, tone_of
+from accordant.report.html.executions import execution, handlers_of, lines_of, sentence
+from accordant.report.text.explore import complete, conclusion
 from accordant.report.text.plurals import plural
-
-Data: TypeAlias = Mapping[str, Any]
+from accordant.report.text.simulate import tally
 
 _KINDS: Final = {"safety": "Safety", "invariant": "Invariants"}
 
 
-def spec_of(one: Compiled | None) -> Spec | None:
-    """Return the spec for a page, if there is one."""
-    return None if one is None else Spec(one.source.path, one.source.text)
+def claim_lines(claims: list[common.Claim], name: str) -> Lines | None:
+    """Return the lines of a claim."""
+    return next((lines_of(claim.place) for claim in claims if claim.name == name), None)
 
 
-def property_lines(model: Model, name: str) -> Lines | None:
-    """Return the lines of a property or assertion."""
-    places = [(one.name, one.span) for one in model.properties]
-    places += [(one.name, one.span) for action in model.actions for one in action.assertions]
-    span = dict(places).get(name)
-    return None if span is None else (span.line, span.end_line)
+def titled(kind: str, name: str) -> str:
+    """Return a violation in a few words."""
+    return f"{name} is violated" if kind in ("property", "assertion") else f"{kind}: {name}"
 
 
-def properties(
-    model: Model, broken: Mapping[str, str], held: str, unsure: Sequence[str] = ()
+def ending_of(kind: str, name: str, detail: str) -> str:
+    """Return what holds in the last state of an execution that ends in a violation."""
+    return f"{name} is false here" if kind == "property" else f"{kind}: {detail}"
+
+
+def _properties(
+    claims: list[common.Claim], violated: Mapping[str, str], unsure: Collection[str] = ()
 ) -> Iterator[Claim]:
-    """Yield the properties: `broken` ones with a remark, of the others that they `held`."""
+    """Yield the properties; `violated` has a remark for each that is."""
     for kind, group in _KINDS.items():
-        for one in (p for p in model.properties if p.kind == kind):
-            tone: Tone = "bad" if one.name in broken else "open" if one.name in unsure else "plain"
+        for one in (claim for claim in claims if claim.kind == kind):
+            tone: Tone = (
+                "bad" if one.name in violated else "open" if one.name in unsure else "plain"
+            )
             yield Claim(
                 group=group,
                 name=one.name,
                 tone=tone,
-                verdict={"bad": "violated", "open": "unknown"}.get(tone, held),
-                remarks=(broken[one.name],) if broken.get(one.name) else (),
-                lines=property_lines(model, one.name),
-                execution=0 if one.name in broken else None,
+                verdict={"bad": "violated", "open": "unknown"}.get(tone, "not violated"),
+                remarks=(violated[one.name],) if violated.get(one.name) else (),
+                lines=lines_of(one.place),
+                execution=0 if one.name in violated else None,
             )
 
 
-# --- explore -------------------------------------------------------------------------------------
-
-
-def explore_part(one: Compiled, data: Data, text: str) -> Part:
-    """Return the part on an exploration: `data` and `text` are what is printed of it."""
-    model, broken = one.model, data["broken"]
-    found: tuple[Execution, ...] = ()
-    if broken is not None:
-        found = (
-            execution(
-                data["execution"],
-                handlers_of(actions_data(model)),
-                title=f"{broken} is violated",
-                tone="bad",
-                remarks=(data["searched"],),
-                ending=f"{broken} is false here",
-                ending_lines=property_lines(model, broken),
-            ),
+def explore_part(run: Exploration, text: str) -> Part:
+    """Return the part on an exploration, whose report is `text`."""
+    name, holds = run.violated, run.status == "holds"
+    found, summary = None, sentence(conclusion(run))
+    if run.execution is not None and name is not None:
+        summary = f"{name} is violated after {plural(len(run.execution.steps), 'step')}."
+        found = execution(
+            run.execution,
+            handlers_of(run.actions),
+            title=f"{name} is violated",
+            tone="bad",
+            remarks=(run.searched or "",),
+            ending=f"{name} is false here",
+            ending_lines=claim_lines(run.claims, name),
         )
-    whole = [
-        instance for instance in data["instances"] if instance["complete"] and instance["states"]
-    ]
-    lines, holds = text.splitlines(), data["status"] == "holds"
     return Part(
-        title=model.name,
+        title=run.protocol,
         tone="bad" if found else "good" if holds else "open",
         verdict="refuted" if found else "nothing violated" if holds else "unknown",
-        summary=f"{broken} is violated after {plural(len(found[0].steps), 'step')}."
-        if found
-        else sentence(lines[-1].rpartition(": ")[0]),
+        summary=summary,
         figures={
-            "states": f"{sum(instance['states'] for instance in data['instances']):,}",
-            "fully explored instances": str(len(whole)),
+            "states": f"{sum(instance.states for instance in run.instances):,}",
+            "fully explored instances": str(complete(run)),
         },
         claims=(
-            *properties(
-                model, {} if broken is None else {broken: ""}, "not violated", data["unsure"]
-            ),
-            *(_instance(instance) for instance in data["instances"]),
+            *_properties(run.claims, {} if name is None else {name: ""}, run.unsure),
+            *map(_instance, run.instances),
         ),
-        executions=found,
-        spec=spec_of(one),
+        executions=() if found is None else (found,),
         text=text,
     )
 
 
-def _instance(instance: Data) -> Claim:
-    sizes = {**instance["sizes"], **instance["parameters"]}
-    whole = instance["complete"]
+def _instance(one: Instance) -> Claim:
+    sizes, depth = one.sizes | one.parameters, plural(one.depth, "step")
     return Claim(
         group="Instances",
         name=", ".join(f"{number} {name}" for name, number in sizes.items()) or "the only instance",
-        tone="plain" if whole else "open",
-        verdict=plural(instance["states"], "state"),
+        tone="plain" if one.complete else "open",
+        verdict=plural(one.states, "state"),
         remarks=(
-            "Explored completely."
-            if whole
-            else f"Explored to a depth of {plural(instance['depth'], 'step')}.",
-            *([f"It omits {instance['missing']}."] if instance["missing"] else []),
-            *(["Steps that leave its range of values are not taken."] * instance["limited"]),
+            "Explored completely." if one.complete else f"Explored to a depth of {depth}.",
+            *([f"It omits {one.missing}."] if one.missing else []),
+            *(["Steps that leave its range of values are not taken."] * one.limited),
         ),
     )
 
 
-# --- simulate ------------------------------------------------------------------------------------
-
-
-def campaign_part(
-    one: Compiled | None,
-    module: Module,
-    data: Data,
-    executions: Sequence[Execution],
-) -> Part:
-    """Return the part on the seeds of a campaign; `data` is what is printed as JSON."""
-    violation = data["violation"]
-    verdict = data["verdict"]
-    claims: list[Claim] = []
-    if one is not None:
-        broken = {} if violation is None else {violation["name"]: violation["detail"]}
-        claims += properties(one.model, broken, "not violated", list(data["unchecked"]))
-        claims += _handlers(one.model, data)
-    outputs = ", ".join(f"{name} {count:,}" for name, count in sorted(data["outputs"].items()))
-    faults = ", ".join(f"{kind} {count:,}" for kind, count in sorted(data["faults"].items()))
-    summary = f"{plural(data['seeds'], 'seed')}, {plural(data['steps'], 'step')}"
-    if violation is not None:
-        seed = violation["seed"]
-        place = "found by model checking" if seed is None else f"in seed {seed}"
-        summary = f"{titled(violation['kind'], violation['name'])} {place}."
-        if executions:
-            steps = plural(len(executions[0].steps), "step")
-            summary = f"{summary[:-1]}, shrunk to {steps}."
+def simulation_part(run: Simulation, shown: Execution | None) -> Part:
+    """Return the part on the seeds of a campaign, of which one execution may be `shown`."""
+    summary, violated = f"{plural(run.seeds, 'seed')}, {plural(run.steps, 'step')}", {}
+    if (violation := run.violation) is not None:
+        violated = {violation.name: violation.detail}
+        place = "found by model checking" if violation.seed is None else f"in seed {violation.seed}"
+        shrunk = "" if shown is None else f", shrunk to {plural(len(shown.steps), 'step')}"
+        summary = f"{titled(violation.kind, violation.name)} {place}{shrunk}."
     return Part(
-        title=module.PROTOCOL,
-        tone=_tone(verdict),
-        verdict=verdict,
+        title=run.protocol,
+        tone=tone_of(run.status),
+        verdict=run.status,
         summary=summary,
         figures={
-            "seeds": f"{data['seeds']:,}",
-            "steps": f"{data['steps']:,}",
-            "steps per second": f"{data['steps_per_second']:,.0f}",
+            "seeds": f"{run.seeds:,}",
+            "steps": f"{run.steps:,}",
+            "steps per second": f"{run.steps_per_second:,.0f}",
         },
         remarks=(
-            f"Outputs: {outputs or 'none'}.",
-            f"Faults: {faults or 'none'}.",
-            *(f"Not checked: {name}: {why}." for name, why in data["unchecked"].items()),
+            f"Outputs: {tally(run.outputs)}.",
+            f"Faults: {tally(run.faults)}.",
+            *(f"Not checked: {name}: {why}." for name, why in run.unchecked.items()),
         ),
-        claims=tuple(claims),
-        executions=tuple(executions),
-        spec=spec_of(one),
+        claims=(*_properties(run.claims, violated, run.unchecked), *_handlers(run)),
     )
 
 
-def _handlers(model: Model, data: Data) -> Iterator[Claim]:
+def _handlers(run: Simulation) -> Iterator[Claim]:
     """Yield how often each handler took a step, or why it never did."""
-    for action in handlers(model):
-        count, why = data["handlers"][action.name], data["untaken"].get(action.name)
+    for action in run.actions:
+        count, why = run.handlers[action.name], run.never_ran.get(action.name)
         yield Claim(
             group="Handlers",
             name=action.name,
             tone="plain" if count else "open",
             verdict=plural(count, "step") if count else "never",
             remarks=(why,) if why else (),
-            lines=None if action.span is None else (action.span.line, action.span.end_line),
+            lines=lines_of(action.place),
         )
 
 
-def replay_part(
-    one: Compiled | None, module: Module, data: Data, executions: Sequence[Execution]
-) -> Part:
-    """Return the part on a schedule that was run again; `data` is what is printed as JSON."""
-    broken = {violation["name"]: violation["detail"] for violation in data["violations"]}
-    return Part(
-        title=module.PROTOCOL,
-        tone=_tone(data["verdict"]),
-        verdict=data["verdict"],
-        summary="; ".join(broken.values()) or f"{plural(data['steps'], 'step')} replayed",
-        claims=() if one is None else tuple(properties(one.model, broken, "not violated")),
-        executions=tuple(executions),
-        spec=spec_of(one),
-    )
+def replay_part(run: Replay) -> Part:
+    """Return the part on a replayed schedule."""
+    violated = {violation.name: violation.detail for violation in run.violations}
+    summary = "; ".join(violated.values()) or f"{plural(run.steps, 'step')} replayed"
+    claims = tuple(_properties(run.claims, violated))
+    return Part(run.protocol, tone_of(run.status), run.status, summary, claims=claims)
 
 
-def _tone(verdict: str) -> Tone:
-    tones: dict[str, Tone] = {"violation": "bad", "no violation": "good"}
-    return tones.get(verdict, "open")
-
-
-def run_again(
-    one: Compiled | None,
-    module: Module,
-    schedule: Schedule,
-    title: str,
-    violation: Violation | None = None,
-) -> Execution:
-    """Return what the code does by a schedule, which ends with the violation if there is one."""
-    monitor = None if one is None else Monitor(one.model, check="end", invariants=False)
-    diary = Diary(monitor)
-    result = replay(module, schedule, Watched(monitor, diary))
-    if result.failed is not None:  # an `assert` ends a step before anybody is told of it
-        step = result.taken[-1]
-        assert not isinstance(step, Tick)
-        code = result.nodes[step.node]
-        assert code is not None
-        diary.after(step, code, ())
-    if violation is None:
-        return diary.execution(title, "plain")
-    return diary.execution(
-        title,
-        "bad",
-        ending=said_of(violation.kind, violation.name, violation.detail),
-        ending_lines=None if one is None else property_lines(one.model, violation.name),
-    )
-
-
-def titled(kind: str, name: str) -> str:
-    """Return what is wrong, in a few words."""
-    return f"{name} is violated" if kind in ("property", "assertion") else f"{kind}: {name}"
-
-
-def said_of(kind: str, name: str, detail: str) -> str:
-    """Return what is so in the last state of an execution that ends in something wrong."""
-    return f"{name} is false here" if kind == "property" else f"{kind}: {detail}"
+def trace_part(run: TraceCheck) -> Part:
+    """Return the part on recorded traces."""
+    summary, claims = f"{plural(run.steps, 'step')}, all conform to the model.", []
+    if run.kind is not None and run.name is not None:
+        summary = f"{titled(run.kind, run.name)}, after {plural(run.steps, 'step')}."
+    elif run.total is not None:
+        summary = f"Unknown: stopped after {run.steps:,} of {plural(run.total, 'step')}."
+    if (at := run.place) is not None:
+        step, recorded = f"{at.node}, step {at.step}", f"{at.file}:{at.line}"
+        claims.append(Claim("The step", step, "bad", "recorded", (recorded,)))
+    for one in run.spec or ():
+        line = f"line {one.range.line}"
+        claims.append(Claim("Mismatch", one.text, "bad", line, (one.remark,), lines_of(one.range)))
+    remarks = tuple(f"Left out: {file}." for file in run.left_out)
+    return Part(run.protocol, tone_of(run.status), run.status, summary, None, remarks, (*claims,))

@@ -7,12 +7,9 @@ from dataclasses import dataclass
 from textwrap import shorten, wrap
 from typing import Final
 
-from accordant.report.proof.failure import Failure
-from accordant.report.proof.graph import Node
+from accordant.document.proofs import Failure, Node, Obligation, Verification
+from accordant.report.text.obligations import question, violation
 from accordant.report.text.plurals import plural
-from accordant.report.text.relevant import relevant
-from accordant.report.text.undecided import question, violation
-from accordant.verdict import FactProved, ObligationResult, Proved, Reachable, Refuted, Unknown
 
 WIDTH: Final = 100
 HEIGHT: Final = 27
@@ -64,11 +61,13 @@ class _Block:
         return lines
 
 
-def failure_lines(failure: Failure, width: int = WIDTH, hint: bool = False) -> list[str]:
+def failure_lines(
+    report: Verification, failure: Failure, width: int = WIDTH, hint: bool = False
+) -> list[str]:
     """Return the summary. With `hint`, it names the options of `verify` that show the rest."""
-    parts: list[_Block | str] = [*_status(failure)]
+    parts: list[_Block | str] = [*_status(report, failure)]
     if failure.obligation is not None:
-        parts += ["", *_obligation(failure, failure.obligation, width)]
+        parts += ["", *_obligation(report, failure, failure.obligation, width)]
     parts += ["", *wrap(f"Next: {failure.advice}", width), f"    {failure.command}"]
     parts += [_HINT] * hint
 
@@ -85,34 +84,30 @@ def failure_lines(failure: Failure, width: int = WIDTH, hint: bool = False) -> l
     return [line for part in parts for line in lines(part)]
 
 
-def _status(failure: Failure) -> Iterator[_Block]:
-    report, nodes = failure.report, sorted(failure.nodes.values(), key=_importance)
-    yield _Block("proved", [*_proved(failure, nodes)] or ["nothing"], 2, ",")
-    if lines := sorted({span.line for span in report.rests_on}):
+def _status(report: Verification, failure: Failure) -> Iterator[_Block]:
+    nodes = sorted(report.graph, key=_importance)
+    yield _Block("proved", [*_proved(report, nodes)] or ["nothing"], 2, ",")
+    if lines := sorted({one.place.line for one in report.rests_on}):
         yield _Block("assuming", [f"line {line}" for line in lines], 1, ",")
     yield _Block("open", [_open(node) for node in nodes if node.status == "open"], 2, ",")
     yield _Block("blocked", [node.name for node in nodes if node.status == "blocked"], 2, ",")
     others = [
-        *((r.claim.name, r.status) for r in report.linearizabilities if r.status != "proved"),
-        *(
-            (r.possibility.name, "lossless" if isinstance(r.with_loss, Reachable) else r.status)
-            for r in report.possibilities
-        ),
-        *((r.eventuality.name, r.status) for r in report.eventualities),
-        *((r.scenario.name, r.status) for r in report.scenarios),
+        *((r.name, r.status) for r in report.linearizabilities if r.status != "proved"),
+        *((r.name, "lossless" if r.warning else r.status) for r in report.liveness),
+        *((r.name, r.status) for r in report.scenarios),
     ]
     words = {"holds": "holds in small instances", "unknown": "is undecided"}
     words["lossless"] = "holds in small instances, unless messages are lost"
     others.sort(key=lambda other: other[1] not in ("unknown", "lossless"))
     yield _Block("also", [f"{name} {words.get(s, s)}" for name, s in others], 1)
-    if report.inferred.reason:
-        yield _Block("inference", [f"gave up: {report.inferred.reason}"], 2)
+    if failure.inference:
+        yield _Block("inference", [f"gave up: {failure.inference}"], 2)
     else:
-        yield _Block("inference", report.inferred.notes, 2)
+        yield _Block("inference", report.inference_notes, 2)
     yield _Block("checked", [*_checked(failure)], 4, "")
     notes = [f.message for f in report.findings if f.undecided or f.severity == "error"]
     notes += (
-        f"the marks of {one.claim.name} do not explain an execution"
+        f"the marks of {one.name} do not explain an execution"
         for one in report.linearizabilities
         if one.misplaced is not None
     )
@@ -123,7 +118,7 @@ def _importance(node: Node) -> int:
     return ("safety", "assertion", "invariant", "fact").index(node.kind)
 
 
-def _proved(failure: Failure, nodes: Sequence[Node]) -> Iterator[str]:
+def _proved(report: Verification, nodes: Sequence[Node]) -> Iterator[str]:
     """Yield the safety properties by name, and the rest by name or by number."""
     proved = [node for node in nodes if node.status == "proved" and node.kind != "fact"]
     yield from (node.name for node in proved if node.kind == "safety")
@@ -132,13 +127,13 @@ def _proved(failure: Failure, nodes: Sequence[Node]) -> Iterator[str]:
         yield from names if 0 < len(names) <= 3 else [plural(len(names), kind)] * bool(names)
     if inferred := sum(node.inferred for node in proved):
         yield plural(inferred, "inferred invariant")
-    facts = {(f.kind, f.name) for f in failure.report.facts if isinstance(f.verdict, FactProved)}
+    facts = {(f.kind, f.name) for f in report.facts if f.status == "proved"}
     facts |= {("fact", n.name) for n in nodes if n.kind == "fact" and n.status == "proved"}
     if facts:
         yield plural(len(facts), "quorum fact")
-    results = failure.report.obligations
+    results = report.obligations
     if len(results) >= _MANY:
-        done = sum(isinstance(result.verdict, Proved) for result in results)
+        done = sum(result.status == "proved" for result in results)
         yield f"{done:,} of {len(results):,} obligations"
 
 
@@ -148,7 +143,7 @@ def _open(node: Node) -> str:
 
 def _checked(failure: Failure) -> Iterator[str]:
     """Yield the instances in which no reachable state violates the open claims."""
-    search = failure.search
+    search = failure.checked
     if search is None:
         yield "no instance: there was no search for a violating execution"
         return
@@ -157,9 +152,9 @@ def _checked(failure: Failure) -> Iterator[str]:
         if search.partial:
             yield f"no instance completely; no violation in the explored parts of {partly}"
         else:
-            yield shorten(f"No execution was found: {search.bound}", 160, placeholder=" …")
+            yield shorten(f"No execution was found: {failure.searched}", 160, placeholder=" …")
         return
-    names = failure.searched
+    names = failure.not_violated
     subject = (
         f"{names[0]} holds" if len(names) == 1 else f"{names[0]} and {len(names) - 1} more hold"
     )
@@ -170,23 +165,23 @@ def _checked(failure: Failure) -> Iterator[str]:
         yield f"{instance.sizes} ({plural(instance.states, 'state')})"
 
 
-def _obligation(failure: Failure, result: ObligationResult, width: int) -> Iterator[_Block | str]:
-    obligation, verdict = result.obligation, result.verdict
-    node = failure.nodes[obligation.name]
-    title = question(obligation) if isinstance(verdict, Unknown) else f"{violation(obligation)}:"
-    yield from wrap(title, width)
-    claim = node.text.removeprefix(f"{node.kind} {node.name}:").strip()
-    if claim:
-        yield _Block("inferred" if node.span is None else f"line {node.span.line}", [claim], 5)
-    if isinstance(verdict, Unknown):
-        yield _Block("", [f"not decided: {verdict.reason}"], 2)
-    if not isinstance(verdict, Refuted):
+def _obligation(
+    report: Verification, failure: Failure, obligation: Obligation, width: int
+) -> Iterator[_Block | str]:
+    node = next(node for node in report.graph if node.name == obligation.name)
+    undecided = obligation.status == "unknown"
+    yield from wrap(question(obligation) if undecided else f"{violation(obligation)}:", width)
+    if claim := node.text.removeprefix(f"{node.kind} {node.name}:").strip():
+        yield _Block("inferred" if node.line is None else f"line {node.line}", [claim], 5)
+    if undecided:
+        yield _Block("", [f"not decided: {obligation.reason}"], 2)
+    if (shown := failure.relevant) is None:
         return
-    shown = relevant(failure.model, obligation, verdict.counterexample)
     yield _Block("where", shown.where, 3)
     yield _Block("before" if shown.step else "state", shown.before or ["any state"], 12)
     if obligation.action is not None:
-        span = obligation.action.span if obligation.action.handler.startswith("on_") else None
-        yield _Block("step", [shown.step + ("" if span is None else f"  (line {span.line})")], 2)
+        handlers = {a.name: a.place for a in report.actions if ".on_" in a.name}
+        place = handlers.get(obligation.action)
+        yield _Block("step", [shown.step + ("" if place is None else f"  (line {place.line})")], 2)
     yield _Block("after", shown.after, 4)
     yield _Block("false for", shown.instance, 2, ",")

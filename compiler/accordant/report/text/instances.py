@@ -1,32 +1,23 @@
-"""What small instances have decided, in words: how far they were seen, and how a loop goes on."""
+"""Phrases that several formats share: on finite instances, executions and histories."""
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Iterator
+from typing import Final
 
-from accordant.model.system import Model
+from accordant.document.common import Event, Exclusion, Execution
+from accordant.document.proofs import Explored, Linearizability, ModelChecked, Operation, Skipped
 from accordant.report.text.plurals import plural
-from accordant.verdict import (
-    Endless,
-    Explored,
-    PossibilityResult,
-    Possible,
-    Reachable,
-    Skipped,
-    Unknown,
-)
+
+MONOTONE: Final = "every superset of a quorum is a quorum"
 
 
-def seen(instance: Explored) -> str:
-    """Say how many states of an instance were visited, and what it leaves open."""
-    words = f"{plural(instance.states, 'reachable state')} with {instance.sizes}"
-    if not instance.lacks:
-        return words
-    beyond = f"executions that need another {' or '.join(instance.lacks)}"
-    if instance.decides:
-        return f"{words}; decided, apart from {beyond}"
-    return f"{words}; undecided for {beyond}"
+def seen(instance: Explored, unit: str = "reachable state") -> str:
+    """Say how many states of an instance were checked, and what it leaves open."""
+    words = f"{plural(instance.states, unit)} with {instance.sizes}"
+    how = "decided, apart from" if instance.decides else "undecided for"
+    lacks = " or ".join(instance.lacks)
+    return f"{words}; {how} executions that need another {lacks}" if lacks else words
 
 
 def skipped(instance: Skipped) -> str:
@@ -34,57 +25,60 @@ def skipped(instance: Skipped) -> str:
     return f"skipped {instance.sizes}: {instance.reason}"
 
 
-def gaps(verdicts: Iterable[object]) -> str:
+def gaps(verdicts: list[ModelChecked]) -> str:
     """Return `; 2 instances skipped, 1 instance left open`, or nothing if there are none."""
-    holding = [verdict for verdict in verdicts if isinstance(verdict, Possible)]
     counts = {
-        "skipped": sum(len(verdict.skipped) for verdict in holding),
-        "left open": sum(bool(i.lacks and not i.decides) for v in holding for i in v.instances),
+        "skipped": sum(len(verdict.skipped) for verdict in verdicts),
+        "left open": sum(bool(i.lacks and not i.decides) for v in verdicts for i in v.instances),
     }
     parts = [f"{plural(count, 'instance')} {what}" for what, count in counts.items() if count]
     return f"; {', '.join(parts)}" if parts else ""
 
 
-def next_command(path: str, name: str, verdict: object) -> str | None:
-    """Return the command that may decide an undecided claim, if one is known."""
-    if not isinstance(verdict, Unknown) or not verdict.options:
-        return None
-    return shlex.join(("accordant", "verify", path, "--only", name, *verdict.options))
+def with_lemmas(count: int) -> str:
+    """Return `, with 2 inferred invariants`, or nothing if there are none."""
+    return f", with {plural(count, 'inferred invariant')}" if count else ""
 
 
-def assumed(model: Model, result: object) -> Iterator[str]:
-    """Yield what a `possible` that holds takes for granted."""
-    if not isinstance(result, PossibilityResult) or result.status != "holds":
-        return
-    granted = ["any request can be made"] * bool(model.requests)
-    granted += ["any timer can fire, armed or not"] * bool(model.timers)
-    granted += ["every message that was sent can still arrive"] * bool(model.messages)
-    if granted:
-        yield f"assumes that {'; '.join(granted)}"
-    match result.with_loss:
-        case Possible(instances=instances):
-            decided = plural(sum(not one.lacks for one in instances), "instance")
-            yield f"with lost messages no stuck state was found; {decided} fully checked"
-        case Unknown(reason=reason):
-            yield f"not checked with lost messages: {reason}"
+def linearizability_text(one: Linearizability) -> str:
+    """Return the verdict, and how it was reached."""
+    if one.status == "proved" and one.marks is not None:
+        return f"proved by its linearization points{with_lemmas(one.marks.lemmas)}"
+    if one.status == "holds":
+        return "holds in these instances; not a proof for every size"
+    return one.status if one.reason is None else f"{one.status}: {one.reason}"
 
 
-def loss_warning(result: object) -> str | None:
-    """Return the warning on a `possible` that lost messages can block."""
-    if not isinstance(result, PossibilityResult) or not isinstance(result.with_loss, Reachable):
-        return None
-    return f"{result.possibility.name} can become unreachable if messages are lost"
+def operation_text(one: Operation) -> str:
+    """Return an operation of a history in words."""
+    if one.request is None:
+        wrong = "answers no operation"
+        if one.invoked is not None:
+            wrong = f"is a second, different answer to the request of step {one.invoked}"
+        return f"{one.node}: {one.output} in step {one.answered} {wrong}"
+    if one.output is None:
+        return f"{one.node}: {one.request} from step {one.invoked} on, without an answer"
+    steps = f"steps {one.invoked} to {one.answered}"
+    if one.invoked == one.answered:
+        steps = f"step {one.invoked}"
+    return f"{one.node}: {one.request} -> {one.output} in {steps}"
 
 
-def ending(endless: Endless, steps: int) -> str:
-    """Say how an execution of so many steps goes on for ever."""
-    due = f"after step {endless.since}" if endless.since else "from the initial state"
-    what = "the premise holds"
-    if endless.values:
-        what += f" for {', '.join(f'{name} = {value}' for name, value in endless.values)}"
-    first = endless.again + 1
-    if first > steps:
-        return f"{what} {due}, and the execution can stop here without violating fairness"
-    again = f"step {first} repeats" if first == steps else f"steps {first} to {steps} repeat"
-    raised = f", each time with a greater {' and '.join(endless.raised)}" if endless.raised else ""
-    return f"{what} {due}, and {again} forever{raised}"
+def event_text(step: Event, version: str = "") -> str:
+    """Return a step in one line, with the `version` that takes it if there are several."""
+    node = f"{step.node} ({version})" if version else step.node
+    sender = "" if step.sender is None else f" from {step.sender}"
+    text = ", ".join((f"{node}: {step.event}{sender}", *step.choices))
+    if step.duplicate_of is not None:
+        text += f" (duplicate of step {step.duplicate_of})"
+    return text if step.now is None else f"{text} (now = {step.now})"
+
+
+def execution_lines(
+    execution: Execution, exclusions: Iterable[Exclusion] = (), ending: str = ""
+) -> Iterator[str]:
+    """Yield the steps, how they continue forever, their diagram, and what would exclude them."""
+    steps, _, diagram = execution.text.removesuffix(ending and f"\n\n{ending}").partition("\n\n")
+    yield from (*steps.splitlines(), *[f"  {ending}"] * bool(ending), "", *diagram.splitlines())
+    if notes := [f"  note: {one.text}" for one in exclusions]:
+        yield from ("", *notes)

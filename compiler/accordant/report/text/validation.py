@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 import textwrap
 from collections.abc import Iterator, Sequence
-from typing import Final, Literal
+from typing import Final
 
+from accordant.document.modules import Difference, Part, Validated, Validation
 from accordant.report.text.plurals import plural
-from accordant.translation.result import Check, Difference, Validation
 
 TRUSTED: Final = (
     "the spec's translation to the model",
@@ -27,13 +27,7 @@ _WIDTH: Final = 100
 _LATE: Final = "the time limit was reached; raise it with --timeout"
 
 
-def verdict(checks: Sequence[Check]) -> Literal["validated", "differs", "unknown"]:
-    """Return the verdict on a whole module."""
-    status = Validation(tuple(checks)).status
-    return "validated" if status == "validated" else "differs" if status == "differs" else "unknown"
-
-
-def statement(checks: Sequence[Check], late: bool = False) -> str:
+def statement(checks: Sequence[Part], late: bool = False) -> str:
     """Return the lines of a module's header. They do not say how far a `late` run came."""
     rest = _open(checks)
     if late:
@@ -52,33 +46,35 @@ def without_statement(module: str) -> str:
     return re.sub(r'(?m)^Validated: [^"]*(?="""(  # noqa: E501)?$)', "", module, count=1)
 
 
-def text_report(checks: Sequence[Check], path: str, late: bool) -> str:
-    """Return the report of `validate` on one module."""
-    lines = [f"{path}: {verdict(checks)} ({_count(checks)})"]
-    lines += (line for check in _open(checks) for line in _entry(check, path))
-    lines += [f"  note: {_LATE}"] if late else []
-    if verdict(checks) != "differs" and len(_open(checks)) < len(checks):
-        lines.append(_fill(_trusted("trusted"), "  "))
-    return "".join(f"{line}\n" for line in lines)
+def validation_lines(document: Validation) -> Iterator[str]:
+    """Yield the report of `validate` on one module."""
+    checks, path = document.checks, document.file
+    yield f"{path}: {document.status} ({_count(checks)})"
+    yield from (line for check in _open(checks) for line in _entry(check, path))
+    if document.out_of_time:
+        yield f"  note: {_LATE}"
+    if document.status != "differs" and len(_open(checks)) < len(checks):
+        yield _fill(_trusted("trusted"), "  ")
 
 
-def of_build(checks: Sequence[Check], path: str, late: bool) -> str:
-    """Return the lines that `build` prints under a module that it has written."""
-    lines = [f"  {'not validated' if _open(checks) else 'validated'} ({_count(checks)})"]
-    lines += (line for check in _open(checks) for line in _entry(check, path))
-    if late:
-        lines += [f"  note: {_LATE}. The header says so, and differs from that of a full build"]
-    return "".join(f"{line}\n" for line in [*lines, _fill(_trusted("trusted"), "  ")])
+def build_lines(validated: Validated, path: str) -> Iterator[str]:
+    """Yield the lines that `build` prints under a module that it has written."""
+    checks = validated.checks
+    yield f"  {'not validated' if _open(checks) else 'validated'} ({_count(checks)})"
+    yield from (line for check in _open(checks) for line in _entry(check, path))
+    if validated.out_of_time:
+        yield f"  note: {_LATE}. The header says so, and differs from that of a full build"
+    yield _fill(_trusted("trusted"), "  ")
 
 
-def miscompiled(checks: Sequence[Check], path: str) -> str:
+def miscompiled(checks: Sequence[Part], path: str) -> str:
     """Return why `build` does not write a module."""
     lines = [f"compiler bug: the code for {path} differs from the model, so it is not written"]
     lines += (line for check in checks if check.status == "differs" for line in _entry(check, path))
     return "\n".join([*lines, "`accordant build --unproved` still writes the module."])
 
 
-def headline(check: Check) -> str:
+def headline(check: Part) -> str:
     """Return the verdict on one part, in one line."""
     return f"{check.title}: {check.status}{': ' if check.reason else ''}{check.reason}"
 
@@ -88,8 +84,8 @@ def difference_lines(difference: Difference | None) -> Iterator[str]:
     if difference is None:
         return
     for label, lines in (
-        ("setting", [f"{name} = {value}" for name, value in difference.setting]),
-        ("state", [f"{name} = {value}" for name, value in difference.state]),
+        ("setting", [f"{name} = {value}" for name, value in difference.setting.items()]),
+        ("state", [f"{name} = {value}" for name, value in difference.state.items()]),
         ("event", [difference.event] if difference.event else []),
         ("code", difference.code),
         ("model", difference.model),
@@ -98,16 +94,16 @@ def difference_lines(difference: Difference | None) -> Iterator[str]:
             yield f"{'' if index else label + ':':<9}{line}"
 
 
-def _entry(check: Check, path: str) -> Iterator[str]:
+def _entry(check: Part, path: str) -> Iterator[str]:
     yield f"  {path}{'' if check.line is None else f':{check.line}'}: {headline(check)}"
     yield from (f"    {line}" for line in difference_lines(check.difference))
 
 
-def _open(checks: Sequence[Check]) -> list[Check]:
+def _open(checks: Sequence[Part]) -> list[Part]:
     return [check for check in checks if check.status != "validated"]
 
 
-def _count(checks: Sequence[Check]) -> str:
+def _count(checks: Sequence[Part]) -> str:
     rest = len(_open(checks))
     total = plural(len(checks), "part")
     return f"{len(checks) - rest} of {total} validated" if rest else total

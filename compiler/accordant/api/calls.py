@@ -1,0 +1,123 @@
+"""What every function of the API does around its pipeline."""
+
+from __future__ import annotations
+
+import gc
+import os
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
+
+from accordant_common.errors import AccordantError
+
+from accordant.api.results import Progress, Result, result_of
+from accordant.cache.store import size_limit
+from accordant.document.status import UNFINISHED
+from accordant.errors import InternalError, UsageError
+from accordant.pipeline.calls import Call, Extras
+
+if TYPE_CHECKING:
+    from accordant.document.common import Document
+
+Callback: TypeAlias = Callable[[Progress], object]
+_Input, _Settings = TypeVar("_Input"), TypeVar("_Settings")
+
+_LOCK = threading.RLock()
+
+
+class Observed(Call):
+    """A call that passes its events to a callback, and keeps its final `results`."""
+
+    def __init__(self, callback: Callback | None) -> None:
+        self.results: list[Any] = []
+        self._callback = callback
+
+    def advance(self, done: int, total: int | None, message: str) -> None:
+        """Report what is being done."""
+        self._send(Progress(self.protocol, message, done, total))
+
+    def warn(self, text: str) -> None:
+        """Report a warning, unless it is empty."""
+        if text:
+            self._send(Progress(self.protocol, warning=text))
+
+    def report(self, document: Document, extras: Extras) -> None:
+        """Report a document as a result."""
+        self.deliver(result_of(document, extras))
+
+    def deliver(self, result: Result) -> None:
+        """Report a result."""
+        if result.status != UNFINISHED:
+            self.results.append(result)
+        self._send(Progress(result.protocol, result.status, result=result))
+
+    def _send(self, event: Progress) -> None:
+        try:
+            if self._callback is not None:
+                self._callback(event)
+        except Exception as error:
+            self.raised = error
+            raise
+
+
+def run(
+    pipeline: Callable[[_Input, _Settings, Call], object],
+    given: _Input,
+    settings: _Settings,
+    progress: Callback | None,
+) -> Any:
+    """Run a pipeline, and return its last result."""
+    with calling(progress, getattr(settings, "cache", True)) as call:
+        pipeline(given, settings, call)
+        return call.results[-1]
+
+
+@contextmanager
+def calling(callback: Callback | None, cache: bool | Path = True) -> Iterator[Observed]:
+    """Run the body as a call of the API, which raises only `AccordantError`.
+
+    The callback's own exceptions pass unchanged. Calls run one at a time: the engines keep state in
+    the process, and subprocesses find the cache directory in its environment.
+    """
+    if callback is not None and not callable(callback):
+        raise UsageError(f"progress: {callback!r} is not a function")
+    call = Observed(callback)
+    with _LOCK, rare_collections():
+        before = os.environ.get("ACCORDANT_CACHE")
+        try:
+            check_cache_limit()
+            if not isinstance(cache, bool):
+                os.environ["ACCORDANT_CACHE"] = str(cache)
+            yield call
+        except Exception as error:
+            if error is call.raised or isinstance(error, AccordantError):
+                raise
+            if isinstance(error, OSError):
+                raise UsageError(str(error)) from error
+            raise InternalError.of(error) from error
+        finally:
+            if before is not None:
+                os.environ["ACCORDANT_CACHE"] = before
+            else:
+                os.environ.pop("ACCORDANT_CACHE", None)
+
+
+def check_cache_limit() -> None:
+    """Raise `UsageError` if `ACCORDANT_CACHE_MB` is not valid."""
+    try:
+        size_limit()
+    except ValueError as error:
+        raise UsageError(str(error)) from None
+
+
+@contextmanager
+def rare_collections() -> Iterator[None]:
+    """Let the cycle collector run seldom: terms are many, live long and have no cycles."""
+    thresholds = gc.get_threshold()
+    gc.set_threshold(200_000, *thresholds[1:])
+    try:
+        yield
+    finally:
+        gc.set_threshold(*thresholds)

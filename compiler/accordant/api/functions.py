@@ -1,0 +1,305 @@
+"""The functions of the API. Each checks its arguments, and imports and runs its pipeline."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal, cast
+
+from accordant import library
+from accordant.api.calls import Callback, calling, run
+from accordant.api.result_cache import ResultCache
+from accordant.api.results import (
+    BuildResult,
+    ExploreResult,
+    InferResult,
+    LogResult,
+    ProofResult,
+    SimulateResult,
+    TraceResult,
+    ValidateResult,
+    VerifyResult,
+)
+from accordant.options.kinds import PathLike, path_of
+from accordant.options.settings import (
+    BuildSettings,
+    CheckProofSettings,
+    ExploreSettings,
+    InferSettings,
+    LogSettings,
+    Mode,
+    SimulateSettings,
+    TraceSettings,
+    ValidateSettings,
+    VerifySettings,
+)
+
+if TYPE_CHECKING:
+    from accordant_runtime.schedule import Schedule
+
+    from accordant.conformance.logs.files import Mapper
+    from accordant.testing.model_based.cast import Player
+
+
+def verify(
+    spec: PathLike,
+    *,
+    previous: PathLike | Iterable[PathLike] = (),
+    mode: Mode | None = None,
+    only: str | Iterable[str] = (),
+    timeout: float = VerifySettings.timeout,
+    search: float | None = None,
+    infer: bool = True,
+    infer_time: float | None = None,
+    counterexamples: int = VerifySettings.counterexamples,
+    liveness_states: int = VerifySettings.liveness_states,
+    size: Mapping[str, int] | str | None = None,
+    seed: int = VerifySettings.seed,
+    profile: bool = False,
+    details: bool = False,
+    save_executions: PathLike | None = None,
+    check: bool = False,
+    certificate: PathLike | None = None,
+    jobs: int | None = None,
+    workers: str | None = None,
+    cache: bool | PathLike = True,
+    progress: Callback | None = None,
+) -> VerifyResult:
+    """Prove the claims of a spec for any number of nodes, inferring invariants where needed.
+
+    `spec` is a path or a bundled name. The options are those of `accordant verify`; times are in
+    seconds. `previous` is `--from`: the versions to upgrade from, oldest first. A refuted claim is
+    a result. Raises `SpecError` for errors in the spec, `UsageError` for an invalid option, and
+    `OutOfTime` if the spec is not even compiled within `timeout`. With `check` or `certificate`,
+    raises `InternalError` if the proof checker or the interpreter contradicts a verdict.
+    """
+    settings = VerifySettings.of(locals())
+    return verify_all([_spec(spec)], settings, progress)[0]
+
+
+def verify_all(
+    paths: Sequence[Path], settings: VerifySettings, progress: Callback | None = None
+) -> list[VerifyResult]:
+    """Verify several specs. If the cache has all results, the pipeline is not even imported."""
+    with calling(progress, settings.cache) as call:
+        cache = ResultCache(settings, paths)
+        stored = [result for path in paths if (result := cache.find(path)) is not None]
+        if len(stored) < len(paths):
+            from accordant.pipeline.verify import verify as pipeline
+
+            pipeline(paths, settings, call, cache.store)
+        else:
+            for result in stored:
+                call.begin(result.protocol, result.warnings)
+                call.deliver(result)
+        return call.results
+
+
+def check_proof(
+    certificate: PathLike,
+    *,
+    spec: PathLike,
+    previous: PathLike | Iterable[PathLike] = (),
+    mode: Mode | None = None,
+    smtlib: PathLike | None = None,
+    timeout: float = CheckProofSettings.timeout,
+    jobs: int | None = None,
+    cache: bool | PathLike = True,
+    progress: Callback | None = None,
+) -> ProofResult:
+    """Check a certificate that `verify` wrote for a spec, and for its upgrade from `previous`.
+
+    `smtlib` is a directory for the script of each obligation. Raises `UsageError` if the
+    certificate is missing, damaged or for another spec, and `SpecError` for errors in the spec.
+    """
+    settings = CheckProofSettings.of(locals())
+    from accordant.pipeline.check_proof import check_proof as pipeline
+
+    return cast(ProofResult, run(pipeline, path_of("certificate", certificate), settings, progress))
+
+
+def infer(
+    spec: PathLike,
+    *,
+    write: bool = False,
+    time: float = InferSettings.time,
+    seed: int = InferSettings.seed,
+    jobs: int | None = None,
+    cache: bool | PathLike = True,
+    progress: Callback | None = None,
+) -> InferResult:
+    """Infer invariants that prove a spec's safety properties; with `write`, add them to its file.
+
+    The status is `proved` only after the ordinary verifier has proved the spec with them.
+    """
+    settings = InferSettings.of(locals())
+    from accordant.pipeline.infer import infer as pipeline
+
+    return cast(InferResult, run(pipeline, spec, settings, progress))
+
+
+def explore(
+    spec: PathLike,
+    *,
+    size: Mapping[str, int] | str | None = None,
+    time: float | None = None,
+    memory: float = ExploreSettings.memory,
+    symmetry: bool = True,
+    resume: bool = False,
+    save_executions: PathLike | None = None,
+    workers: str | None = None,
+    progress: Callback | None = None,
+) -> ExploreResult:
+    """Check every reachable state of finite instances, the smallest first.
+
+    Sizes that `size` does not fix grow until `time` seconds are over: 60 if neither is given.
+    `memory` is in gigabytes.
+    """
+    settings = ExploreSettings.of(locals())
+    from accordant.pipeline.explore import explore as pipeline
+
+    return cast(ExploreResult, run(pipeline, _spec(spec), settings, progress))
+
+
+def build(
+    spec: PathLike,
+    *,
+    previous: PathLike | Iterable[PathLike] = (),
+    mode: Mode | None = None,
+    output: PathLike = "generated",
+    unproved: bool = False,
+    check: bool = False,
+    timeout: float = BuildSettings.timeout,
+    liveness_states: int = BuildSettings.liveness_states,
+    size: Mapping[str, int] | str | None = None,
+    jobs: int | None = None,
+    workers: str | None = None,
+    cache: bool | PathLike = True,
+    progress: Callback | None = None,
+) -> BuildResult:
+    """Prove a spec, and validate and write its module into `output`; with `check`, only compare.
+
+    The upgrade from the `previous` versions, or from those that the spec names, is proved too, and
+    recorded in the module.
+    Raises `SpecError` if the spec has errors or is not proved, or if the module would replace a
+    file that Accordant did not generate. Raises `InternalError` if the code differs from the
+    model, or if the proof checker or the interpreter contradicts the proof.
+    """
+    settings = BuildSettings.of(locals())
+    from accordant.pipeline.build import build as pipeline
+
+    return cast(BuildResult, run(pipeline, [_spec(spec)], settings, progress))
+
+
+def validate(
+    module: PathLike,
+    *,
+    spec: PathLike | None = None,
+    previous: PathLike | Iterable[PathLike] = (),
+    timeout: float = ValidateSettings.timeout,
+    cache: bool | PathLike = True,
+    progress: Callback | None = None,
+) -> ValidateResult:
+    """Prove that every step of a generated module is a step of its spec's model.
+
+    `module` is a path or a bundled name, and `spec` defaults to the one that it names. `previous`
+    is `--from`: what the module was built with, if its spec does not say. A difference is a result.
+    Raises `UsageError` if the file is not a generated module or its spec is missing or has changed,
+    and `SpecError` for errors in the spec.
+    """
+    settings = ValidateSettings.of(locals())
+    from accordant.pipeline.validate import validate as pipeline
+
+    return cast(ValidateResult, run(pipeline, [_module(module)], settings, progress))
+
+
+def simulate(
+    module: PathLike,
+    *,
+    previous: PathLike | Iterable[PathLike] = (),
+    mode: Mode | None = None,
+    nodes: Mapping[str, int] | str | None = None,
+    constants: PathLike | None = None,
+    seeds: int = SimulateSettings.seeds,
+    first_seed: int = SimulateSettings.first_seed,
+    steps: int = SimulateSettings.steps,
+    check: Literal["every", "end", "off"] = "every",
+    safety_only: bool = False,
+    faults: Literal["all", "none"] = "all",
+    spec: PathLike | None = None,
+    replay: PathLike | Schedule | None = None,
+    save: bool | PathLike = False,
+    play: Mapping[str, Player] | None = None,
+    play_timeout: float | None = None,
+    allow_omissions: bool = False,
+    jobs: int | None = None,
+    workers: str | None = None,
+    progress: Callback | None = None,
+) -> SimulateResult:
+    """Run a generated module under faults, and check every step against the spec's model.
+
+    With `replay`, a saved schedule runs in place of the seeds. `save` is the file for the shrunk
+    schedule of a violation; True names it after the seed. With `previous` or `mode`, the nodes
+    start in earlier versions and upgrade during each run; `module` may then be a spec. `play`
+    maps roles or nodes to your own code, which then runs in place of the generated code.
+    """
+    settings = SimulateSettings.of(locals())
+    from accordant.pipeline.simulate import simulate as pipeline
+
+    return cast(SimulateResult, run(pipeline, _module(module), settings, progress))
+
+
+def check_trace(
+    directory: PathLike,
+    *,
+    spec: PathLike,
+    module: PathLike | None = None,
+    previous: PathLike | Iterable[PathLike] = (),
+    mode: Mode | None = None,
+    properties: int | Literal["never", "end"] = "never",
+    safety_only: bool = False,
+    timeout: float | None = None,
+    progress: Callback | None = None,
+) -> TraceResult:
+    """Check that every step recorded in a directory is a step of the spec's model.
+
+    `properties` says when the properties are evaluated as well: every so many steps, or at the end.
+    `previous` are earlier versions that nodes ran, and `mode` is how they were upgraded.
+    """
+    settings = TraceSettings.of(locals())
+    from accordant.pipeline.check_trace import check_trace as pipeline
+
+    return cast(TraceResult, run(pipeline, path_of("directory", directory), settings, progress))
+
+
+def check_log(
+    logs: PathLike | Iterable[PathLike] | Iterable[Mapping[str, Any]],
+    *,
+    spec: PathLike,
+    map: Mapper | str | None = None,
+    nodes: Mapping[str, int | Sequence[str]] | str | None = None,
+    constants: PathLike | None = None,
+    logged: Iterable[str] | str = (),
+    search: int = LogSettings.search,
+    timeout: float | None = None,
+    progress: Callback | None = None,
+) -> LogResult:
+    """Check that some execution of the spec explains a program's log.
+
+    `logs` are files or directories, or the events themselves. `map` turns a line into events: a
+    function, or `FILE.py:FUNCTION`. `nodes` has the names or the number of each role's nodes, and
+    the parameters. `logged` names events that the program logs even if this log has none. `search`
+    is how many steps are tried for one line.
+    """
+    settings = LogSettings.of(locals())
+    from accordant.pipeline.check_log import check_log as pipeline
+
+    return cast(LogResult, run(pipeline, logs, settings, progress))
+
+
+def _spec(given: PathLike) -> Path:
+    return path_of("spec", given, library.spec)
+
+
+def _module(given: PathLike) -> Path:
+    return path_of("module", given, library.module)

@@ -1,0 +1,410 @@
+"""What the functions of the API return, and what they pass to a progress callback.
+
+A result is a view of a document. One from the cache is printed without decoding that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, Literal
+
+from accordant.document.status import EXIT_CODES
+from accordant.options.kinds import one_of
+from accordant.options.settings import MODES
+from accordant.pipeline.calls import Extras
+from accordant.version import VERSION
+
+if TYPE_CHECKING:
+    from accordant_runtime.schedule import Schedule
+
+    from accordant.conformance import Violation
+    from accordant.document import common
+    from accordant.report.ci.outcome import Outcome
+    from accordant.report.html.document import Part, Tone
+    from accordant.translation.result import Check
+    from accordant.verdict import Status
+
+
+@dataclass(frozen=True, repr=False, eq=False)
+class Result:
+    """The result of a call. It is true exactly if the command would exit with code 0."""
+
+    command: ClassVar[str]
+
+    protocol: str
+    file: Path
+    status: str
+    warnings: str
+    _load: Callable[[], common.Document]
+    _extras: Extras
+
+    @cached_property
+    def _document(self) -> common.Document:
+        return self._load()
+
+    @property
+    def exit_code(self) -> int:
+        """The exit code of the same command on the command line."""
+        return EXIT_CODES[self.status]
+
+    @property
+    def ok(self) -> bool:
+        """Whether the check passed. `unknown` never does."""
+        return self.exit_code == 0
+
+    @cached_property
+    def text(self) -> str:
+        """The report that the command prints."""
+        from accordant.report.render import text
+
+        return text(self._document, self._extras.details)
+
+    @cached_property
+    def data(self) -> Mapping[str, Any]:
+        """What the command prints with `--json`."""
+        from accordant.document.schema import encode
+
+        return encode(self._document)
+
+    def html(self) -> str:
+        """Return the report as a self-contained HTML page."""
+        from accordant.report.html.document import Document
+        from accordant.report.html.write import html
+
+        return html(Document(self.command, VERSION, (part_of(self),), ""))
+
+    def junit(self) -> str:
+        """Return the verdicts as JUnit XML."""
+        return self._for_ci("junit")
+
+    def sarif(self) -> str:
+        """Return the failures as SARIF 2.1.0, with paths relative to the current directory."""
+        return self._for_ci("sarif")
+
+    def _for_ci(self, format: str) -> str:
+        from accordant.report.ci.documents import document
+
+        return document(format, outcomes_of(self), self.exit_code, str(self.file), Path.cwd())
+
+    def __bool__(self) -> bool:
+        return self.ok
+
+    def __str__(self) -> str:
+        return self.text
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.protocol}: {self.status}>"
+
+    def _repr_html_(self) -> str:
+        """Return the HTML report for a notebook, in a frame that isolates its style and script."""
+        from html import escape
+
+        style = "width:100%;height:40em;border:0;resize:vertical"
+        page = escape(self.html())
+        return f'<iframe sandbox="allow-scripts" style="{style}" srcdoc="{page}"></iframe>'
+
+
+def part_of(result: Result) -> Part:
+    """Return a result's section of an HTML report, which may hold several."""
+    from accordant.report.html.document import Spec
+    from accordant.report.render import part
+
+    spec, steps = result._extras.spec, result._extras.steps
+    tone: Tone = "good" if result.ok else "bad" if result.exit_code == 1 else "open"
+    return part(result._document, tone, spec and Spec(spec.path, spec.text), steps and steps())
+
+
+def outcomes_of(result: Result) -> list[Outcome]:
+    """Return a result's entries of a JUnit or SARIF report, which may hold several results."""
+    from accordant.report.render import outcomes
+
+    return outcomes(result._document)
+
+
+@dataclass(frozen=True)
+class Progress:
+    """An event of a running call.
+
+    It has a `warning`, or a `result` (so far, or final), or else says what is being done: `done` of
+    `total` units of the present phase, which `message` names.
+    """
+
+    protocol: str
+    message: str = ""
+    done: int = 0
+    total: int | None = None
+    result: Result | None = field(default=None, kw_only=True)
+    warning: str = field(default="", kw_only=True)
+
+
+@dataclass(frozen=True, repr=False)
+class Execution:
+    """A counterexample, or the execution of a scenario.
+
+    `text` has the steps and a sequence diagram. `steps` and `final` are as in the JSON report.
+    """
+
+    text: str
+    steps: tuple[Mapping[str, Any], ...]
+    final: Mapping[str, Any]
+
+    @classmethod
+    def of(cls, data: Mapping[str, Any] | None) -> Execution | None:
+        """Return an execution of a JSON report, if there is one."""
+        return None if data is None else cls(data["text"], tuple(data["steps"]), data["final"])
+
+    def __str__(self) -> str:
+        return self.text
+
+    def __repr__(self) -> str:
+        return f"<Execution of {len(self.steps)} steps>"
+
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        """Show the steps in a notebook."""
+        printer.text(self.text)
+
+
+@dataclass(frozen=True)
+class Claim:
+    """The verdict on one claim. `line` is None for an inferred invariant."""
+
+    kind: str
+    name: str
+    status: str
+    line: int | None
+    execution: Execution | None
+
+
+_SECTIONS = {
+    "facts": "fact",
+    "properties": "",
+    "linearizabilities": "linearizable",
+    "possibilities": "possible",
+    "eventualities": "eventually",
+    "scenarios": "scenario",
+}
+
+
+class VerifyResult(Result):
+    """The result of `verify`."""
+
+    command = "verify"
+
+    status: Status | Literal["safe to roll", "safe after a full stop", "unfinished"]
+
+    @cached_property
+    def claims(self) -> tuple[Claim, ...]:
+        """The verdicts on quorum facts, properties, liveness properties and scenarios.
+
+        Those on an upgrade come first: `stop`, `rolling` and `rollback`, of the kind `upgrade`.
+        """
+        upgrade = self.data.get("upgrade", {})
+        modes = tuple(
+            Claim("upgrade", m, upgrade[m]["status"], None, Execution.of(upgrade[m]["execution"]))
+            for m in (MODES if upgrade else ())
+        )
+        return modes + tuple(
+            Claim(
+                entry.get("kind", kind),
+                entry["name"],
+                entry["status"],
+                entry["place"] and entry["place"]["line"],
+                Execution.of(entry.get("execution")),
+            )
+            for section, kind in _SECTIONS.items()
+            for entry in self.data[section]
+        )
+
+    @property
+    def counterexample(self) -> Execution | None:
+        """An execution that refutes a claim: a safety property, if one is refuted."""
+        refuted = [c for c in self.claims if c.status == "refuted" and c.execution is not None]
+        refuted.sort(key=lambda claim: (claim.kind != "safety", claim.kind == "invariant"))
+        return refuted[0].execution if refuted else None
+
+    def claim(self, name: str) -> Claim:
+        """Return the verdict on the claim with a name. Raises `UsageError` if there is none."""
+        one_of(*dict.fromkeys(claim.name for claim in self.claims)).check("claim", name)
+        return next(claim for claim in self.claims if claim.name == name)
+
+
+@dataclass(frozen=True)
+class Obligation:
+    """The proof checker's verdict on one obligation. `part` is `spec` or a mode of upgrading."""
+
+    part: str
+    name: str
+    status: Literal["confirmed", "undecided", "rejected"]
+    reason: str
+
+
+class ProofResult(Result):
+    """The result of `check_proof`. `uncovered` are the claims that only `verify` checks."""
+
+    command = "check-proof"
+    status: Literal["confirmed", "undecided", "rejected", "nothing checked"]
+    solver: str
+    obligations: tuple[Obligation, ...]
+    uncovered: tuple[str, ...]
+
+
+class InferResult(Result):
+    """The result of `infer`: declarations by name, and the `reason` if they do not suffice.
+
+    `definitions` are the histories and definitions that the `invariants` call.
+    """
+
+    command = "infer"
+    status: Literal["proved", "unknown"]
+    invariants: Mapping[str, str]
+    reason: str
+    definitions: Mapping[str, str]
+
+
+@dataclass(frozen=True)
+class Instance:
+    """A finite instance: its reachable `states`, and how many are `distinct` up to symmetry.
+
+    It is `limited` if steps were left out that would store an integer or list outside its range.
+    """
+
+    sizes: Mapping[str, int]
+    states: int
+    distinct: int
+    depth: int
+    complete: bool
+    limited: bool = False
+
+
+class ExploreResult(Result):
+    """The result of `explore`. `holds` covers the complete `instances` only: it is no proof."""
+
+    command = "explore"
+    status: Literal["holds", "refuted", "vacuous", "unknown"]
+    instances: tuple[Instance, ...]
+    ending: Literal["done", "broken", "time", "memory", "disk", "interrupted"]
+    violated: str | None
+
+    @property
+    def counterexample(self) -> Execution | None:
+        """An execution that violates a claim: a shortest one, unless a random search found it."""
+        return Execution.of(self.data["execution"])
+
+
+class BuildResult(Result):
+    """The result of `build`: the module's `path` and its `source`. It can be used as that path.
+
+    `checks` are the verdicts of translation validation; an unproved module has none. `open` are the
+    model-checked claims that are undecided: the module is written, but the result does not pass.
+    """
+
+    command = "build"
+    status: Literal["written", "current", "stale", "unknown"]
+    path: Path
+    source: str
+    proved: bool
+    checks: tuple[Check, ...]
+    open: tuple[str, ...]
+
+    @property
+    def exit_code(self) -> int:
+        """The exit code of the same command on the command line."""
+        return EXIT_CODES[self.status] or (EXIT_CODES["unknown"] if self.open else 0)
+
+    @property
+    def validated(self) -> bool:
+        """Whether every part of the module was validated against the model."""
+        return bool(self.checks) and all(check.status == "validated" for check in self.checks)
+
+    def __fspath__(self) -> str:
+        return str(self.path)
+
+
+class ValidateResult(Result):
+    """The result of `validate`. `file` is the module, and `checks` has the verdict on each part."""
+
+    command = "validate"
+    status: Literal["validated", "differs", "unknown"]
+    spec: Path
+    checks: tuple[Check, ...]
+
+
+class SimulateResult(Result):
+    """The result of `simulate`: the first `violation`, its `seed` and its shrunk `schedule`."""
+
+    command = "simulate"
+    status: Literal["no violation", "violation", "nothing checked", "unknown", "unfinished"]
+    steps: int
+    violation: Violation | None = None
+    seed: int | None = None
+    schedule: Schedule | None = None
+
+
+class TraceResult(Result):
+    """The result of `check_trace`: how many `steps` conform, and what deviates in `detail`."""
+
+    command = "check-trace"
+    status: Literal["conforms", "deviates", "unknown"]
+    steps: int
+    detail: str
+
+
+class LogResult(TraceResult):
+    """The result of `check_log`. `steps` lines are explained.
+
+    `line` is the file and number of one that is not, and `allowed` is what could have stood there.
+    """
+
+    line: tuple[str, int] | None
+    allowed: tuple[str, ...]
+
+
+def result_of(document: common.Document, extras: Extras) -> Result:
+    """Return a document as the result of its function."""
+    kind, attributes = _attributes(document, dict(extras.objects))
+    header = document.protocol, Path(document.file), document.status, extras.warnings
+    result = kind(*header, lambda: document, extras)
+    vars(result).update(attributes)
+    return result
+
+
+def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], dict[str, Any]]:
+    """Return the class of a document's result, and its attributes; `own` are no data."""
+    from accordant.document import modules, proofs, runs
+
+    match d:
+        case proofs.Verification():
+            return VerifyResult, own
+        case proofs.ProofCheck():
+            own["obligations"] = tuple(Obligation(*one) for one in own["obligations"])
+            return ProofResult, dict(own, solver=d.solver, uncovered=tuple(d.uncovered))
+        case proofs.Inference():
+            own["invariants"] = {one.name: one.text for one in d.invariants}
+            own["definitions"] = {one.name: one.text for one in d.definitions}
+            return InferResult, dict(own, reason=d.reason or "")
+        case runs.Exploration():
+            own["instances"] = tuple(
+                Instance(
+                    i.sizes | i.parameters, i.states, i.distinct, i.depth, i.complete, i.limited
+                )
+                for i in d.instances
+            )
+            return ExploreResult, dict(own, ending=d.ending, violated=d.violated)
+        case modules.Build():
+            proved = d.validation is not None
+            return BuildResult, dict(own, path=Path(d.module), proved=proved, open=tuple(d.open))
+        case modules.Validation():
+            return ValidateResult, dict(own, spec=Path(d.spec))
+        case runs.Run() | runs.Running():
+            return SimulateResult, dict(own, steps=d.steps)
+        case runs.TraceCheck():
+            return TraceResult, dict(own, steps=d.steps, detail=d.detail or "")
+        case runs.LogCheck():
+            own["line"] = None if d.place is None else (d.place.file, d.place.line)
+            own["allowed"] = tuple(d.allowed or ())
+            return LogResult, dict(own, steps=d.steps, detail=d.detail or "")
+        case _:
+            raise TypeError(f"no function returns a {type(d).__name__}")

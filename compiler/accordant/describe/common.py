@@ -1,0 +1,91 @@
+"""The parts that all documents share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, TypedDict
+
+from accordant.diagnostics import Diagnostic, Severity, Span, SpecError
+from accordant.document import common as doc
+
+if TYPE_CHECKING:
+    from accordant.frontend import Compiled
+    from accordant.model.system import Model
+
+
+class Header(TypedDict):
+    """The fields that every document begins with."""
+
+    file: str
+    protocol: str
+    status: str
+    diagnostics: list[doc.Diagnostic]
+
+
+def header(file: object, protocol: str, status: str, warnings: Iterable[Diagnostic] = ()) -> Header:
+    """Return those fields."""
+    return Header(
+        file=str(file), protocol=protocol, status=status, diagnostics=diagnostics(warnings)
+    )
+
+
+def spec_header(one: Compiled, status: str) -> Header:
+    """Return those fields for a result about a spec."""
+    return header(one.source.path, one.model.name, status, one.warnings)
+
+
+def range_of(span: Span) -> doc.Place:
+    """Return the place of a span."""
+    return doc.Place(span.source.path, span.line, span.column, span.end_line, span.end_column)
+
+
+def place(span: Span | None) -> doc.Place | None:
+    """Return the place of a span, if there is one."""
+    return None if span is None else range_of(span)
+
+
+def diagnostics(found: Iterable[Diagnostic]) -> list[doc.Diagnostic]:
+    """Return errors and warnings."""
+    return [
+        doc.Diagnostic(
+            one.code.value,
+            "error" if one.severity is Severity.ERROR else "warning",
+            one.message,
+            range_of(one.span),
+            one.help,
+            [doc.Located(label.text, place(label.span)) for label in one.labels],
+        )
+        for one in found
+    ]
+
+
+def error(raised: Exception, file: object) -> doc.Error:
+    """Return the document for a `SpecError` or an `OutOfTime`; `file` is the command's input."""
+    found = diagnostics(raised.diagnostics if isinstance(raised, SpecError) else ())
+    return doc.Error(
+        file=found[0].place.file if found else str(file),
+        protocol="",
+        status="error" if isinstance(raised, SpecError) else "unknown",
+        diagnostics=found,
+        message=str(raised) or "the time limit was reached",
+    )
+
+
+def actions(model: Model) -> list[doc.Action]:
+    """Return the actions of a model."""
+    return [doc.Action(action.name, place(action.span)) for action in model.actions]
+
+
+def claims(model: Model | None) -> list[doc.Claim]:
+    """Return the properties, the assertions and the claims of linearizability."""
+    if model is None:
+        return []
+    objects = {claim.name: claim.object for claim in model.linearizabilities}
+    found = [
+        doc.Claim(p.kind, p.name, place(p.span), objects.get(p.name)) for p in model.properties
+    ]
+    for action in model.actions:
+        found += (doc.Claim("assertion", a.name, place(a.span)) for a in action.assertions)
+    known = {p.name for p in model.properties}
+    rest = (claim for claim in model.linearizabilities if claim.name not in known)
+    return found + [doc.Claim("safety", c.name, place(c.span), c.object) for c in rest]

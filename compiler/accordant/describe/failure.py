@@ -1,0 +1,123 @@
+"""A failed proof, reduced to one open obligation and the next command."""
+
+from __future__ import annotations
+
+import math
+import os
+import shlex
+import subprocess
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from accordant.describe.graph import Node, needed_by, proof_graph, results_of
+from accordant.model.system import Model
+from accordant.verdict import NotReached, ObligationResult, Refuted, Report, Unknown
+
+_LONGER, _LEAST_SECONDS = 4, 300
+"""After a timeout, the next run gets so many times the time, and at least the default."""
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """What to say about a failed proof.
+
+    `obligation` is the one to work on, if any was attempted. `search` is the search for an
+    execution that violates one of the claims in `searched`. `advice` ends with `command`.
+    """
+
+    report: Report
+    nodes: Mapping[str, Node]
+    obligation: ObligationResult | None
+    search: NotReached | None
+    searched: tuple[str, ...]
+    advice: str
+    command: str
+
+    @property
+    def model(self) -> Model:
+        """The model that has the claim of `obligation`, which may be an inferred one."""
+        attempt, chosen = self.report.inferred.attempt, self.obligation
+        inferred = chosen is not None and self.nodes[chosen.obligation.name].inferred
+        return (attempt if attempt is not None and inferred else self.report).model
+
+
+def failure_of(report: Report, path: str) -> Failure | None:
+    """Return the failure; None unless the proof is incomplete and nothing is refuted."""
+    if report.status not in ("not inductive", "unknown"):
+        return None
+    if all(result.status != "unknown" for result in results_of(report)):
+        return None
+    nodes = proof_graph(report)
+    chosen = _chosen(report, nodes)
+    advice, command, *options = _next(report, chosen)
+    spec = f"./{path}" if path.startswith("-") else path
+    words = ["accordant", command, spec, *options]
+    line = subprocess.list2cmdline(words) if os.name == "nt" else shlex.join(words)
+    return Failure(report, nodes, chosen, *_search(report), advice, line)
+
+
+def _chosen(report: Report, nodes: Mapping[str, Node]) -> ObligationResult | None:
+    """Return the open obligation that has a counterexample and holds up most of the proof.
+
+    After inference it is one whose counterexample satisfies the inferred lemmas, if there is one.
+    """
+    attempt = report.inferred.attempt or report
+    current = {id(result) for result in attempt.obligations}
+    blocked = {name: needed_by(name, nodes) for name, node in nodes.items() if node.open}
+
+    def priority(result: ObligationResult) -> tuple[int, ...]:
+        waiting = blocked[result.obligation.name]
+        return (
+            isinstance(result.verdict, Refuted),
+            id(result) in current,
+            result.obligation.kind == "initial",
+            sum(nodes[name].kind != "invariant" for name in waiting),
+            len(waiting),
+        )
+
+    return max((one for node in nodes.values() for one in node.open), key=priority, default=None)
+
+
+def _search(report: Report) -> tuple[NotReached | None, tuple[str, ...]]:
+    """Return the search for the most important open claim, and all claims that it covers."""
+    searches = {
+        result.property.name: result.execution
+        for result in sorted(results_of(report), key=lambda r: r.property.kind == "invariant")
+        if isinstance(result.execution, NotReached)
+    }
+    if not searches:
+        return None, ()
+    first = max(searches.values(), key=lambda search: bool(search.complete))
+    sizes = {instance.sizes for instance in first.complete}
+    covered = (n for n, one in searches.items() if sizes <= {i.sizes for i in one.complete})
+    return first, tuple(covered)
+
+
+def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
+    """Return the advice, then the command's name and its options."""
+    seconds = str(60 * math.ceil(max(_LEAST_SECONDS, _LONGER * report.seconds) / 60))
+    longer = ("verify", "--timeout", seconds)
+    gave_up = report.inferred.reason
+    if chosen is None or chosen.verdict == Unknown("out of time"):
+        return "Give the proof more time:", *longer
+    name = chosen.obligation.name
+    # `--only` infers nothing, and knows only the spec's own names.
+    named = not gave_up and any(r.property.name == name for r in results_of(report))
+    alone = ("verify", "--only", name) if named else ("verify",)
+    if not isinstance(chosen.verdict, Refuted):
+        advice = "The obligation may lack an invariant, or be too hard: then split the claim, or"
+        advice += " `assert` a lemma in the handler."
+        return f"{advice} This shows where the solver spends its time:", *alone, "--profile"
+    if not chosen.verdict.counterexample.real:
+        advice = "The proof needs a `fact` about these quorums. No invariant is missing: no small"
+        advice += " state like this has quorums that meet the thresholds. Add the fact, then run:"
+        return advice, *alone
+    if chosen.obligation.kind == "initial":
+        return "Correct the claim or the initial values, then run:", *alone
+    advice = "If the state before the step is unreachable, add an invariant that excludes it"
+    if not gave_up:
+        return f"{advice}, or let inference look for one:", "infer"
+    if gave_up == "time ran out":
+        advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
+        return f"{advice}. Or give both searches more time:", *longer
+    return f"{advice}. Inference continues from there:", "verify"

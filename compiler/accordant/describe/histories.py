@@ -1,0 +1,47 @@
+"""The operations of an execution on a linearizable object."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from accordant.document.proofs import Operation
+from accordant.finite.histories import History, Signal, signal_text
+from accordant.finite.naming import Naming
+from accordant.finite.successors import machine
+from accordant.model.system import Linearizability, Model
+from accordant.model.term import Sort
+from accordant.report.text.instances import operation_text
+from accordant.verdict import Trace
+
+
+def history(model: Model, claim: Linearizability, trace: Trace) -> list[Operation]:
+    """Return the operations of an execution, then the outputs that answer none of them."""
+    naming, record = Naming.of(model, trace.states[0], trace.named), History(machine(model), claim)
+    for number, (state, step) in enumerate(zip(trace.states, trace.steps, strict=False), 1):
+        record.record(step.action, step.arguments, state, number)
+
+    def output(signal: Signal | None) -> str | None:
+        return None if signal is None else signal_text(model, signal, False, naming.flat)
+
+    calls = [
+        Operation(
+            naming(Sort(call.role), call.node),
+            signal_text(model, call.request, True, naming.flat),
+            call.invoked,
+            output(call.answer),
+            call.answered,
+        )
+        for call in record.calls
+    ]
+    for stray in record.strays:
+        node, invoked = naming(Sort(stray.role), stray.node), stray.call and stray.call.invoked
+        calls.append(Operation(node, None, invoked, output(stray.output), stray.time))
+    return calls
+
+
+def history_lines(model: Model, trace: Trace) -> Iterator[str]:
+    """Yield the operations of an execution on each object."""
+    for claim in model.linearizabilities:
+        if operations := history(model, claim, trace):
+            yield f"operations on {claim.object}"
+            yield from (f"  {operation_text(one)}" for one in operations)

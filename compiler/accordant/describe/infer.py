@@ -1,0 +1,40 @@
+"""The result of `infer` as a document."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from accordant.describe.common import spec_header
+from accordant.describe.verify import verification
+from accordant.document.proofs import Inference, Lemma
+from accordant.frontend import Compiled
+from accordant.inference.declaration import claims, text_of
+from accordant.verdict import Report
+
+if TYPE_CHECKING:
+    from accordant.inference.find import Found
+
+
+def inference(one: Compiled, found: Found, failed: Report | None) -> Inference:
+    """Return the document. `failed` is the report on the spec with lemmas that do not suffice."""
+    attempt, state = None if failed is None else verification(failed, one.source.path), None
+    if found.open is not None:
+        from accordant.describe.executions import counterexample_text
+
+        state = (
+            f"A step from this state violates {found.broken}:\n"
+            f"{counterexample_text(one.model, found.open)}\n"
+            "Is this state reachable? If not, add an invariant that excludes it."
+        )
+    return Inference(
+        **spec_header(one, "proved" if found.complete else "unknown"),
+        complete=found.complete,
+        invariants=[Lemma(d.name, d.text) for d in claims(found.invariants)],
+        definitions=[Lemma(d.name, d.text) for d in found.invariants if d.is_auxiliary],
+        text=text_of(found.invariants) if found.invariants else "",
+        proved=list(found.proved),
+        reason=found.reason or None,
+        state=state,
+        failure=None if attempt is None else attempt.failure,
+        attempt=attempt,
+    )

@@ -1,0 +1,87 @@
+"""`verify --profile`: where the time of a proof went, and what would make it less."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+
+from accordant.document import proofs as doc
+from accordant.verdict import ObligationResult, Profile, Report
+
+_SHARE = 0.3
+"""A handler with so much of the time should be split."""
+
+_MATTERS = 1.0
+"""Seconds of an obligation below which nothing need be split."""
+
+_OFTEN = 1000
+"""How often a hypothesis is applied at least, where that costs time."""
+
+
+def profile_of(report: Report, profile: Profile) -> doc.Profile:
+    """Return the profile of a proof."""
+    return doc.Profile(
+        seconds=round(profile.seconds, 3),
+        actions=_rounded(_times(report, _action)),
+        claims=_rounded(_times(report, _claim)),
+        slowest=[
+            doc.SlowObligation(
+                kind=one.obligation.kind,
+                name=one.obligation.name,
+                action=None if one.obligation.action is None else one.obligation.action.name,
+                seconds=round(one.seconds, 3),
+                attempts=one.attempts,
+                applied=dict(one.instances),
+                needed=list(one.uses),
+                given=one.given,
+            )
+            for one in profile.slowest
+        ],
+        advice=list(dict.fromkeys(_advice(report, profile))),
+    )
+
+
+def _advice(report: Report, profile: Profile) -> Iterator[str]:
+    """Yield what to split or to narrow, if it is worth it."""
+    slow = [one for one in profile.slowest if one.seconds >= _MATTERS]
+    if not slow:
+        return
+    action, seconds = _times(report, _action)[0]
+    if seconds > _SHARE * profile.seconds and action != "initial state":
+        yield (
+            f"{action} takes {seconds / profile.seconds:.0%} of the time: split it into one "
+            "handler per case, or add an `assert` that its proofs can use as a lemma"
+        )
+    for one in slow:
+        name = one.obligation.name
+        if one.claims > 1:
+            yield f"{name} makes {one.claims} claims, joined by `and`: split it into invariants"
+        often = (name for name, times in one.instances if name and times >= _OFTEN)
+        most = next(often, None)
+        own = {property_.name for property_ in report.model.properties}
+        if one.uses and most in own and most not in one.uses:
+            yield (
+                f"{most} is instantiated most often in the proof of {name}, which does not need "
+                "it: strengthen its premise"
+            )
+
+
+def _action(result: ObligationResult) -> str:
+    action = result.obligation.action
+    return "initial state" if action is None else action.name
+
+
+def _claim(result: ObligationResult) -> str:
+    return result.obligation.name
+
+
+def _times(report: Report, name: Callable[[ObligationResult], str]) -> list[tuple[str, float]]:
+    """Return the seconds by name, the most first."""
+    times: dict[str, float] = {}
+    for result in report.obligations:
+        if result.seconds > 0:
+            times[name(result)] = times.get(name(result), 0.0) + result.seconds
+    return sorted(times.items(), key=lambda item: -item[1])
+
+
+def _rounded(times: Sequence[tuple[str, float]]) -> dict[str, float]:
+    return {name: round(seconds, 3) for name, seconds in times}

@@ -1,0 +1,138 @@
+"""A counterexample to induction with only the state that the violation depends on."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+
+from accordant.describe.clocks import deadlines, readings
+from accordant.describe.executions import describe_step, integer_parameters
+from accordant.describe.states import Painter, added, changes
+from accordant.finite.slicing import Cell, slice_of
+from accordant.finite.structure import Structure
+from accordant.model.sorts import OpaqueSort
+from accordant.model.system import Model
+from accordant.model.term import FALSE, Sort, Term
+from accordant.verdict import Counterexample, Obligation
+
+_ABSENT = 2
+"""Up to so many absent records of one message are listed; more are summarised."""
+
+
+@dataclass(frozen=True, slots=True)
+class Relevant:
+    """The relevant part of a counterexample, as short phrases.
+
+    `where` describes the elements, and `instance` has the values for which the claim is false.
+    """
+
+    where: tuple[str, ...]
+    before: tuple[str, ...]
+    step: str
+    after: tuple[str, ...]
+    instance: tuple[str, ...]
+
+
+def relevant(model: Model, obligation: Obligation, found: Counterexample) -> Relevant:
+    """Return what an invariant has to exclude, and how the step then violates the claim."""
+    step, state = found.step, found.before
+    action, arguments = (None, {}) if step is None else (step.action, step.arguments)
+    cells = slice_of(_claim(model, obligation), state, action, arguments, found.after)
+    painter = Painter(model, state, only=cells.before)
+    after: list[str] = []
+    if found.after is not None:
+        # The claim of a step property is a hidden variable, so all changes are shown then.
+        after = _changes(model, state, found.after, cells.after)
+        after = after or _changes(model, state, found.after, None)
+    instance = (
+        f"{variable.name} = {painter.naming(variable.sort, value)}"
+        for variable, value in cells.instance.items()
+        if variable.sort != model.positions
+    )
+    return Relevant(
+        tuple(_where(painter, state, cells.before | cells.after)),
+        tuple(_state(painter, state, cells.before)),
+        "" if step is None else str(describe_step(painter, step)),
+        tuple(after),
+        tuple(instance),
+    )
+
+
+def _claim(model: Model, obligation: Obligation) -> Term:
+    if obligation.kind == "assertion" and obligation.action is not None:
+        return next(a.formula for a in obligation.action.assertions if a.name == obligation.name)
+    claims = model.with_marks.properties
+    return next((claim.formula for claim in claims if claim.name == obligation.name), FALSE)
+
+
+def _where(painter: Painter, state: Structure, cells: Collection[Cell]) -> Iterator[str]:
+    """Yield the elements of the sorts that matter, and the parameters that do."""
+    model = painter.model
+    symbols = {symbol for symbol, _ in cells}
+    sorts: set[Sort] = {sort for s in symbols for sort in (*s.arguments, s.result)}
+    sorts -= {*model.singles, *(declaration.sort for declaration in model.sorts_of(OpaqueSort))}
+    yield from painter.elements(state, sorts)
+    used = {symbol.declared for symbol in symbols if symbol.kind == "parameter"}
+    yield from (f"{n} = {value}" for n, value in integer_parameters(model, state) if n in used)
+
+
+def _state(painter: Painter, state: Structure, cells: Collection[Cell]) -> Iterator[str]:
+    """Yield the variables that differ from the initial state, the records, then the others."""
+    picture, kinds = painter.picture(state), {symbol.kind for symbol, _ in cells}
+    hidden = _unread_times(painter, state, kinds)
+    places = {p: value for p, value in picture.places.items() if p not in hidden}
+    initial = painter.initial.places
+    yield from (f"{p} = {value}" for p, value in places.items() if initial.get(p) != value)
+    yield from _records(painter, state, cells)
+    pending = {symbol.declared for symbol, _ in cells if symbol.kind == "pending"}
+    yield from (one for one in picture.pending if _message(one) in pending)
+    yield from (f"{p} = {value}" for p, value in places.items() if initial.get(p) == value)
+
+
+def _message(record: str) -> str:
+    """Return the name in a record such as `pending Vote(t1) from n1`."""
+    return record.split()[1].partition("(")[0]
+
+
+def _unread_times(painter: Painter, state: Structure, kinds: Collection[str]) -> set[str]:
+    """Return the places of the clocks and timers, unless cells of their kind matter."""
+    times = {"clock": readings, "deadline": deadlines}
+    unread = (shown for kind, shown in times.items() if kind not in kinds)
+    return {place for shown in unread for place, _ in shown(painter.model, state, painter.naming)}
+
+
+def _records(painter: Painter, state: Structure, cells: Collection[Cell]) -> Iterator[str]:
+    """Yield the messages, requests and outputs whose presence or absence matters."""
+    for verb, layout in painter.signatures():
+        present = [(h, row) for h in layout.histories for row in painter.recorded(h, state)]
+        read = [(h, row) for h in layout.histories for symbol, row in cells if symbol == h.symbol]
+        absent = [one for one in read if one not in present]
+        if len(absent) > _ABSENT or any(not row for _, row in absent):
+            yield from (f"{verb} {painter.record(verb, layout, *one)}" for one in present)
+            yield f"no {'other ' * bool(present)}{layout.name} was {verb}"
+        else:
+            yield from (f"{verb} {painter.record(verb, layout, *x)}" for x in present if x in read)
+            yield from sorted(f"not {verb} {painter.record(verb, layout, *x)}" for x in absent)
+
+
+def _changes(
+    model: Model, before: Structure, after: Structure, cells: Collection[Cell] | None
+) -> list[str]:
+    """Return what a step has changed, among some cells or among all."""
+    painter = Painter(model, before, only=cells)
+    old, new = painter.picture(before), painter.picture(after)
+    records, copies = added(old, new), Counter(new.pending)
+    copies.subtract(old.pending)
+    found = changes(old, new)
+    if cells is not None:
+        hidden = _unread_times(painter, after, {symbol.kind for symbol, _ in cells})
+        found = [change for change in found if change.place not in hidden]
+        records = [record for record in _records(painter, after, cells) if record in records]
+        pending = {symbol.declared for symbol, _ in cells if symbol.kind == "pending"}
+        copies = Counter({one: n for one, n in copies.items() if _message(one) in pending})
+    return [
+        *(f"{change} (was {change.before})" for change in found),
+        *records,
+        *(one if n > 0 else f"no longer {one}" for one, n in copies.items() if n),
+    ]

@@ -1,0 +1,184 @@
+"""The results of `simulate` as documents, and the steps of a schedule for their HTML pages."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from accordant_runtime.codec import Codec
+from accordant_runtime.contract import NANOSECONDS, Module, links
+from accordant_runtime.schedule import Schedule, dumps, encode_step
+from accordant_runtime.shared import encode_shared
+from accordant_runtime.simulation.mixed import mixture_of
+from accordant_runtime.simulation.replay import Replay, replay
+from accordant_runtime.step import Deliver, Tick
+
+from accordant.conformance import Monitor, Violation
+from accordant.conformance.coverage import handlers
+from accordant.describe import common
+from accordant.describe.step_log import StepLog, Watched
+from accordant.document import runs as doc
+from accordant.document.common import Action
+from accordant.model.system import Model
+from accordant.report.html.document import Execution
+from accordant.report.html.runs import claim_lines, ending_of, titled
+from accordant.testing.campaign import CampaignResult, Failure, Plan
+
+
+def simulation(
+    module: Module,
+    path: Path,
+    plan: Plan,
+    result: CampaignResult,
+    status: str,
+    broken: Failure | None,
+    unchecked: Mapping[str, str],
+    saved: Path | None,
+    named: str,
+) -> doc.Simulation:
+    """Return the result of a campaign on the module at `path`, which a command calls `named`."""
+    model, coverage = plan.model, result.coverage
+    shrunk = broken.reproduced.shrunk.schedule if broken and broken.reproduced else None
+    actions = [] if model is None else list(handlers(model))
+    never = {} if model is None else dict(coverage.untaken(model))
+    texts = {} if model is None else {s.line: " ".join(s.text.split()) for s in model.assumed}
+    delayed = [doc.Delay(line, n, texts[line]) for line, n in coverage.assumptions().items()]
+    return doc.Simulation(
+        **common.header(path, module.PROTOCOL, status),
+        verdict=status,
+        steps=result.steps,
+        claims=common.claims(model),
+        safety_only=not plan.invariants,
+        listing=None if shrunk is None else listing(module, shrunk),
+        check=plan.check,
+        versions=_versions(module),
+        seeds=result.seeds,
+        repeated=result.repeated,
+        seeds_with_output=result.reached,
+        ignored=result.ignored,
+        seconds=result.seconds,
+        steps_per_second=result.steps_per_second,
+        outputs=dict(result.outputs),
+        faults=dict(result.faults),
+        timeouts=dict(result.timeouts),
+        actions=[Action(action.name, common.place(action.span)) for action in actions],
+        handlers={action.name: coverage.taken[action.name] for action in actions},
+        never_ran=never,
+        untaken=never,
+        delayed=delayed,
+        put_off=delayed,
+        unchecked=dict(unchecked),
+        retry=retry(plan) if unchecked else None,
+        violation=None if broken is None else found(broken.violation, broken.seed),
+        schedule=None if shrunk is None else encoded(module, shrunk),
+        saved=None if saved is None else str(saved),
+        replay=None if saved is None else f"accordant simulate {named} --replay {saved}",
+    )
+
+
+def replayed(
+    module: Module,
+    path: Path,
+    model: Model | None,
+    schedule: Schedule,
+    result: Replay,
+    violations: Sequence[Violation],
+    status: str,
+) -> doc.Replay:
+    """Return the result of one schedule."""
+    encode = Codec(module).encode_message
+    return doc.Replay(
+        **common.header(path, module.PROTOCOL, status),
+        verdict=status,
+        steps=len(schedule.steps),
+        claims=common.claims(model),
+        safety_only=False,
+        listing=listing(module, schedule),
+        ignored=list(result.ignored),
+        outputs=[doc.Output(o.node, o.index + 1, encode(o.output)) for o in result.outputs],
+        violations=[doc.Violation(v.kind, v.name, v.step, v.detail) for v in violations],
+    )
+
+
+def found(one: Violation, seed: int | None, origin: str | None = None) -> doc.FoundViolation:
+    """Return a violation with the run that found it."""
+    return doc.FoundViolation(one.kind, one.name, one.step, one.detail, seed, origin)
+
+
+def encoded(module: Module, schedule: Schedule) -> dict[str, Any]:
+    """Return a schedule as it is in a file."""
+    return dict(json.loads(dumps(module, schedule)))
+
+
+def retry(plan: Plan) -> str:
+    """Return the options for a campaign that checks more."""
+    faults = "" if plan.faults.crash_interval else " --faults all"
+    return f"--steps {max(200, 5 * plan.steps)} --seeds {max(100, plan.seeds)}{faults}"
+
+
+def _versions(module: Module) -> str | None:
+    if (mixture := mixture_of(module)) is None:
+        return None
+    hashes = " to ".join(version.module.SPEC_SHA256[:8] for version in mixture.versions)
+    last = mixture.changes[-1]
+    how = "after a full stop" if last.stop else "rolling"
+    return f"{hashes}, {how}{' and back' if last.rollback else ''}"
+
+
+def listing(module: Module, schedule: Schedule) -> doc.Listing:
+    """Return a schedule as text: each step as in its file, with repeated deliveries marked."""
+    codec, first, lines = Codec(module), dict[object, int](), []
+    once = {class_ for class_, link in links(module).items() if link.once}
+    for number, step in enumerate(schedule.steps, 1):
+        line = json.dumps(encode_step(codec, step))
+        if isinstance(step, Tick):
+            line = f"time passes until {_readings(step.clocks)}"
+        elif isinstance(step, Deliver) and type(step.message) not in once:
+            earliest = first.setdefault((step.sender, step.node, step.message), number)
+            if earliest != number:
+                line += f" (duplicate of step {earliest})"
+        lines.append(line)
+    return doc.Listing(list(_start(module, schedule)), lines)
+
+
+def _start(module: Module, schedule: Schedule) -> Iterator[str]:
+    if shared := encode_shared(module, schedule.cluster):
+        yield f"shared constants: {json.dumps(shared)}"
+    if (mixture := mixture_of(module)) is not None:
+        for index, change in enumerate(mixture.changes, 2):
+            if born := [id for id, given in schedule.constants.items() if given.get(change.born)]:
+                yield f"first started in version {index}: {', '.join(born)}"
+    if schedule.clocks:
+        yield f"clocks start at {_readings(schedule.clocks.items())}"
+
+
+def _readings(clocks: Iterable[tuple[str, int]]) -> str:
+    """Return clock readings in milliseconds, cut off after three decimals."""
+    return ", ".join(
+        f"{n} {ns // NANOSECONDS}.{ns % NANOSECONDS // 1000:03} ms" for n, ns in clocks
+    )
+
+
+def run_again(
+    model: Model | None, module: Module, schedule: Schedule, title: str, violation: Violation | None
+) -> Execution:
+    """Return the steps of the code on a schedule. A violation ends it, and replaces the title."""
+    monitor = None if model is None else Monitor(model, check="end", invariants=False)
+    log = StepLog(monitor)
+    result = replay(module, schedule, Watched(monitor, log))
+    if result.failed is not None:  # an `assert` ends a step before observers see it
+        step = result.taken[-1]
+        assert not isinstance(step, Tick)
+        code = result.nodes[step.node]
+        assert code is not None
+        log.after(step, code, ())
+    if violation is None:
+        return log.execution(title, "plain")
+    return log.execution(
+        titled(violation.kind, violation.name),
+        "bad",
+        ending=ending_of(violation.kind, violation.name, violation.detail),
+        ending_lines=claim_lines(common.claims(model), violation.name),
+    )

@@ -1,0 +1,167 @@
+"""An execution of several versions in the names and lines of each version's own spec."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Any, cast
+
+from msgspec import convert, structs
+
+from accordant.describe.common import place as _place
+from accordant.describe.executions import trace_data
+from accordant.describe.histories import history_lines
+from accordant.diagnostics import Span
+from accordant.document.proofs import UpgradeExecution
+from accordant.model.system import Action, Model, Requested
+from accordant.report.text.sequence_diagram import Event, diagram
+from accordant.report.text.upgrade import STOP, step_text
+from accordant.verdict import Reachable
+
+if TYPE_CHECKING:
+    from accordant.upgrade import Composed, Version
+
+
+def labels(count: int) -> list[str]:
+    """Return what reports call so many versions, oldest first."""
+    return ["old", "new"] if count == 2 else [f"version {number + 1}" for number in range(count)]
+
+
+def upgrade_execution(model: Model, execution: Reachable, of: Composed | str) -> UpgradeExecution:
+    """Return a counterexample of a composition, or of the one version with a label."""
+    data = cast(dict[str, Any], trace_data(model, execution.trace))
+    actions = [step.action for step in execution.trace.steps]
+    roles = {node: role.name for role in model.roles for node in data["elements"][role.name]}
+    where = data["text"].partition("\nsteps")[0].splitlines()
+    if isinstance(of, str):
+        data["versions"] = dict.fromkeys(roles, of)
+        for step, action in zip(data["steps"], actions, strict=True):
+            step |= {"version": of, "place": _place(action.span) if _is_handler(action) else None}
+    else:
+        where = _Translation(of, roles, data).apply(actions, where)
+    spans = {claim.name: claim.span for action in model.actions for claim in action.assertions}
+    spans |= {claim.name: claim.span for claim in model.properties}
+    spans |= {claim.name: claim.span for claim in model.linearizabilities}
+    span = spans[execution.name]
+    about = {"violates": execution.name, "place": _place(span), "searched": execution.bound}
+    found = convert(data | about, UpgradeExecution)
+    return structs.replace(found, text=_text(found, where, history_lines(model, execution.trace)))
+
+
+class _Translation:
+    """Rewrites the data of a composed execution in place."""
+
+    def __init__(self, composed: Composed, roles: Mapping[str, str], data: dict[str, Any]) -> None:
+        self._composed, self._roles, self._data = composed, roles, data
+        self._labels = labels(len(composed.versions))
+        self._now = dict(data["initial"])
+        self._own = {
+            name: own
+            for version in composed.versions
+            for (kind, _, own), name in version.names.items()
+            if kind not in ("variable", "handler") and name != own
+        }
+
+    def apply(self, actions: list[Action], where: list[str]) -> list[str]:
+        """Translate everything; return the lines on the instance, without the composition's."""
+        data = self._data
+        data["versions"] = {node: self._labels[self._index(node)] for node in self._roles}
+        data["initial"] = self._variables(data["initial"])
+        born = {f"{node}.{step.born}" for step in self._composed.steps for node in self._roles}
+        data["constants"] = {p: value for p, value in data["constants"].items() if p not in born}
+        for step, action in zip(data["steps"], actions, strict=True):
+            self._step(step, action)
+        final = data["final"]
+        final |= {"variables": self._variables(final["variables"])}
+        final["records"] = [self._words(record) for record in final["records"]]
+        return [line for line in where if line.split()[0] not in born]
+
+    def _index(self, node: str) -> int:
+        return sum(self._now.get(f"{node}.{s.flag}") == "true" for s in self._composed.steps)
+
+    def _words(self, text: str) -> str:
+        return re.sub(r"\w+", lambda word: self._own.get(word[0], word[0]), text)
+
+    def _step(self, step: dict[str, Any], action: Action) -> None:
+        node, changed = step["node"], step["changed"]
+        index = self._index(node)
+        self._now |= changed["variables"]
+        step["version"], step["event"] = self._labels[index], self._words(step["event"])
+        step["place"] = _place(_own_span(self._composed.versions[index], action))
+        request = action.trigger.request if isinstance(action.trigger, Requested) else ""
+        for one in self._composed.steps:
+            if request in (one.upgrade, one.rollback):
+                verb = "upgrade" if request == one.upgrade else "roll back"
+                step["event"] = f"{verb} to {self._labels[self._index(node)]}"
+                changed["variables"] |= self._overwritten(node, index)
+            elif request == one.stop:
+                step["event"] = STOP
+        changed["variables"] = self._variables(changed["variables"])
+        changed["records"] = [self._words(record) for record in changed["records"]]
+
+    def _overwritten(self, node: str, before: int) -> dict[str, str]:
+        """Return the variables that a change of version leaves with other values than they had."""
+        role, versions = self._roles[node], self._composed.versions
+        source = {own: name for name, own in _variables_of(versions[before], role).items()}
+        return {
+            place: self._now[place]
+            for name, own in _variables_of(versions[self._index(node)], role).items()
+            if own in source and (place := f"{node}.{name}") in self._now
+            if self._now[place] != self._now.get(f"{node}.{source[own]}")
+        }
+
+    def _variables(self, values: Mapping[str, str]) -> dict[str, str]:
+        """Return the variables of the version that each node runs, under their names there."""
+        shown = {}
+        for place, value in values.items():
+            node, _, rest = place.partition(".")
+            if node not in self._roles:
+                node, rest = "", place
+            name, role = re.split(r"\W", rest)[0], self._roles.get(node, "")
+            versions = self._composed.versions
+            owners = [_variables_of(version, role) for version in versions]
+            for own in (owners[self._index(node)],) if node else reversed(owners):
+                if name in own:
+                    prefix = f"{node}." if node else ""
+                    shown[prefix + own[name] + rest[len(name) :]] = self._words(value)
+                    break
+            else:
+                added = {n for s in self._composed.steps for n in (s.flag, s.born, s.stopped)}
+                if name not in added and not any(name in own for own in owners):
+                    shown[place] = value
+        return shown
+
+
+def _variables_of(version: Version, role: str) -> dict[str, str]:
+    pairs = version.names.items()
+    return {name: own for (kind, of, own), name in pairs if (kind, of) == ("variable", role)}
+
+
+def _is_handler(action: Action) -> bool:
+    return action.handler.startswith("on_")
+
+
+def _own_span(version: Version, action: Action) -> Span | None:
+    """Return where a version's own spec has the handler of a composed action."""
+    for (kind, role, own), name in version.names.items():
+        if (kind, role, name) == ("handler", action.role, action.handler):
+            actions = version.compiled.model.actions
+            return next((a.span for a in actions if (a.role, a.handler) == (role, own)), None)
+    return None
+
+
+def _text(data: UpgradeExecution, where: list[str], history: Iterable[str]) -> str:
+    first = ", ".join(f"{node} {version}" for node, version in data.versions.items())
+    lines, events = [*where, f"  versions at first: {first}", "steps"], list[Event]()
+    width = len(str(len(data.steps)))
+    for number, step in enumerate(data.steps, 1):
+        place, changed = step.place, step.changed
+        at = "" if place is None else f"  [{place.file}:{place.line}]"
+        lines.append(f"  {number:>{width}}. {step_text(step)}{at}")
+        effects = [f"{name} = {value}" for name, value in changed.variables.items()]
+        lines += [" " * (width + 6) + effect for effect in (*effects, *changed.records)]
+        crash, text = step.event.startswith("crash"), step.event.removeprefix("on ")
+        events.append(Event("crash" if crash else "event", step.node, text, step.sender))
+    involved = {node for event in events for node in (event.node, event.sender)}
+    nodes = [n for n in dict.fromkeys((*data.versions, *(e.node for e in events))) if n in involved]
+    return "\n".join((*lines, *history, "", diagram(nodes, events)))

@@ -1,0 +1,417 @@
+"""The report on a spec as a document."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from msgspec import convert, structs
+
+from accordant.describe import common
+from accordant.describe.common import place, range_of
+from accordant.describe.environment import environment
+from accordant.describe.failure import failure_of
+from accordant.describe.graph import proof_graph
+from accordant.diagnostics import Diagnostic, Span
+from accordant.document import proofs as doc
+from accordant.document.common import Exclusion, Execution
+from accordant.model.layout import symbols_in
+from accordant.model.system import Axiom, Eventuality, Linearizability, Model, Possibility
+from accordant.model.term import Symbol, symbols_of
+from accordant.model.text import show_condition
+from accordant.report.text.instances import MONOTONE, seen, skipped
+from accordant.report.text.plurals import plural
+from accordant.verdict import (
+    Endless,
+    EventualityResult,
+    Explored,
+    FactProved,
+    FactRefuted,
+    FactResult,
+    Impossible,
+    LinearizabilityResult,
+    NotReached,
+    ObligationResult,
+    PossibilityResult,
+    Possible,
+    PropertyResult,
+    Proved,
+    Reachable,
+    Refuted,
+    Report,
+    Result,
+    ScenarioResult,
+    Skipped,
+    Unknown,
+    report_so_far,
+)
+
+
+def verification(
+    report: Report, path: str, warnings: Iterable[Diagnostic] = ()
+) -> doc.Verification:
+    """Return everything that a report says."""
+    model, used = report.model, _assumptions(report.model, report.rests_on)
+    reasons = (r.verdict.reason for r in report.obligations if isinstance(r.verdict, Unknown))
+    profile = None
+    if report.profile is not None:
+        from accordant.describe.profile import profile_of
+
+        profile = profile_of(report, report.profile)
+    return doc.Verification(
+        **common.header(path, model.name, report.status, warnings),
+        selected=list(report.selected),
+        given=list(report.given),
+        depends_on_assumptions=used,
+        rests_on=used,
+        seconds=round(report.seconds, 3),
+        assumptions=_assumptions(model, model.assumed),
+        environment=[doc.Environment(d.text, place(d.span), d.kind) for d in environment(model)],
+        inferred=list(report.inferred.names),
+        inference_notes=list(report.inferred.notes),
+        graph=_graph(report),
+        failure=_failure(report, path),
+        profile=profile,
+        cycles=list(cycles(model)) if any("solver" in reason for reason in reasons) else [],
+        roles=[role.name for role in model.roles if not role.single],
+        quorums=[quorum.sort.name for quorum in model.quorums],
+        claims=common.claims(model),
+        actions=common.actions(model),
+        declarations=list(_declarations(model)),
+        facts=[_fact(model, one) for one in report.facts],
+        properties=[_property(model, one) for one in report.properties],
+        linearizabilities=[_linearizable(model, path, one) for one in report.linearizabilities],
+        possibilities=[_checked(model, path, r.possibility, r) for r in report.possibilities],
+        eventualities=[_checked(model, path, r.eventuality, r) for r in report.eventualities],
+        scenarios=[_scenario(model, one) for one in report.scenarios],
+        obligations=[_obligation(model, one) for one in report.obligations],
+        findings=[
+            doc.Finding(f.severity, f.kind, f.name, f.message, place(f.span), f.undecided)
+            for f in report.findings
+        ],
+    )
+
+
+def with_verdict(
+    document: doc.Verification, model: Model, results: Sequence[Result]
+) -> doc.Verification:
+    """Return an unfinished document with the last of the `results` that are known by now."""
+    entry: object
+    match last := results[-1]:
+        case FactResult():
+            section, entry = "facts", _fact(model, last)
+        case PropertyResult():
+            section, entry = "properties", _property(model, last)
+        case LinearizabilityResult():
+            section, entry = "linearizabilities", _linearizable(model, document.file, last)
+        case PossibilityResult():
+            section, entry = "possibilities", _checked(model, document.file, last.possibility, last)
+        case EventualityResult():
+            section, entry = "eventualities", _checked(model, document.file, last.eventuality, last)
+        case ScenarioResult():
+            section, entry = "scenarios", _scenario(model, last)
+    changes = {section: [*getattr(document, section), entry]}
+    return structs.replace(document, **changes, graph=_graph(report_so_far(model, results)))
+
+
+def execution(model: Model, found: object) -> Execution | None:
+    """Return the execution of a verdict, if it has one."""
+    return _execution(model, found) if isinstance(found, Reachable) else None
+
+
+def _execution(model: Model, found: Reachable) -> Execution:
+    from accordant.describe.executions import trace_data  # a proof needs none of this
+
+    return convert(trace_data(model, found.trace, again=found.endless is not None), Execution)
+
+
+def excluded_by(model: Model, found: object) -> list[Exclusion]:
+    """Return the link declarations that would exclude the execution of a verdict."""
+    if not isinstance(found, Reachable):
+        return []
+    from accordant.describe.links import exclusions
+
+    return [Exclusion(one.declaration, one.step, str(one)) for one in exclusions(model, found)]
+
+
+def cycles(model: Model) -> Iterator[str]:
+    """Yield what takes the proof out of the decidable fragment, as the lines of a list."""
+    from accordant.prove.fragment import fragment
+    from accordant.prove.obligations import obligations
+    from accordant.prove.relational import relationalise
+
+    facts = [Axiom(f.name, f.formula, "fact", f.span) for f in model.facts if f.formula is not None]
+    for cycle in fragment(obligations(model, relationalise(model), facts)).cycles:
+        for position, edge in enumerate(cycle):
+            where = "" if edge.span is None else f" ({edge.span})"
+            yield f"  {'-' if position == 0 else ' '} {edge}{where}"
+
+
+def assumptions(model: Model) -> list[doc.Assumption]:
+    """Return what the spec assumes of its environment."""
+    return _assumptions(model, model.assumed)
+
+
+def _assumptions(model: Model, spans: Iterable[Span]) -> list[doc.Assumption]:
+    claims = {claim.span: claim for claim in reversed(model.linearizabilities)}
+    return [
+        doc.Assumption(s.text, range_of(s), claims[s].assumption if s in claims else None)
+        for s in spans
+    ]
+
+
+def _declarations(model: Model) -> Iterator[doc.Declaration]:
+    mentioned = {claim.name: symbols_of(claim.formula) for claim in model.properties}
+    declared: list[tuple[str, Span | None, set[Symbol]]] = []
+    for role in (*model.roles, model.ghosts):
+        owner = "" if role.sort is None else f"{role.name}."
+        for variable in role.variables:
+            declared.append((owner + variable.name, variable.span, {*symbols_in(variable.stored)}))
+    for layout in (*model.messages, *model.requests, *model.outputs):
+        declared.append((layout.name, layout.span, {one.symbol for one in layout.histories}))
+    for name, span, symbols in declared:
+        if span is not None:
+            claims = [claim for claim, used in mentioned.items() if not symbols.isdisjoint(used)]
+            yield doc.Declaration(name, range_of(span), claims)
+
+
+def _graph(report: Report) -> list[doc.Node]:
+    nodes = proof_graph(report)
+    return [
+        doc.Node(
+            node.name,
+            node.kind,
+            node.inferred,
+            node.status,
+            node.text,
+            [name for name in node.needs if name in nodes],
+            [None if (a := one.obligation.action) is None else a.name for one in node.open],
+            None if node.span is None else node.span.line,
+        )
+        for node in nodes.values()
+    ]
+
+
+def _failure(report: Report, path: str) -> doc.Failure | None:
+    if (failure := failure_of(report, path)) is None:
+        return None
+    chosen, shown, search = None, None, failure.search
+    if (result := failure.obligation) is not None:
+        chosen = _obligation(failure.model, result)
+        if isinstance(result.verdict, Refuted):
+            from accordant.describe.relevant import relevant
+
+            found = relevant(failure.model, result.obligation, result.verdict.counterexample)
+            shown = convert(found, doc.Relevant, from_attributes=True)
+    return doc.Failure(
+        name=None if chosen is None else chosen.name,
+        action=None if chosen is None else chosen.action,
+        relevant=shown,
+        inference=report.inferred.reason or None,
+        searched=None if search is None else search.bound,
+        checked=_searched(search),
+        not_violated=list(failure.searched),
+        advice=failure.advice,
+        command=failure.command,
+        obligation=chosen,
+    )
+
+
+def _searched(search: object) -> doc.Searched | None:
+    if not isinstance(search, NotReached):
+        return None
+    return doc.Searched(_explored(search.complete), _skipped(search.partial))
+
+
+def _explored(instances: Iterable[Explored]) -> list[doc.Explored]:
+    return [doc.Explored(one.sizes, one.states, list(one.lacks), one.decides) for one in instances]
+
+
+def _skipped(instances: Iterable[Skipped]) -> list[doc.Skipped]:
+    return [doc.Skipped(one.sizes, one.states, one.reason) for one in instances]
+
+
+def _fact(model: Model, result: FactResult) -> doc.Fact:
+    title, quorum = result.name, None  # a quorum may have the name of a declared fact
+    if result.kind != "fact":
+        quorum = next((q for q in model.quorums if q.sort.name == result.name), None)
+        what = "the set of all nodes" if not quorum or quorum.met is None else "a large enough set"
+        title += f": {what} is a quorum" if result.kind == "available" else f": {MONOTONE}"
+    about = result.kind, result.name, title, place(result.span)
+    match result.verdict:
+        case FactProved():
+            return doc.Fact(*about, "proved")
+        case FactRefuted(quantities=quantities, regions=regions, explanation=explanation):
+            return doc.Fact(
+                *about,
+                "refuted",
+                dict(quantities),
+                [{"in": list(sets), "nodes": n} for sets, n in regions.items()],
+                explanation,
+                None if quorum is None else show_condition(quorum.threshold),
+            )
+        case Unknown(reason=reason):
+            return doc.Fact(*about, "unknown", reason=reason)
+
+
+def _property(model: Model, result: PropertyResult) -> doc.Property:
+    found, used = result.execution, _assumptions(model, result.rests_on)
+    return doc.Property(
+        kind=result.property.kind,
+        name=result.property.name,
+        status=result.status,
+        place=place(result.property.span),
+        depends_on=list(result.leans_on),
+        leans_on=list(result.leans_on),
+        depends_on_assumptions=used,
+        rests_on=used,
+        fails=result.fails,
+        lemmas=result.found,
+        execution=execution(model, found),
+        excluded_by=excluded_by(model, found),
+        others=[
+            _alternative(model, found, o) for o in result.others if isinstance(found, Reachable)
+        ],
+        searched=None if found is None else found.bound,
+        checked=_searched(found),
+    )
+
+
+def _alternative(model: Model, first: Reachable, other: Reachable) -> doc.Alternative:
+    from accordant.modelcheck.alternatives import kind
+
+    without = ", ".join(sorted(kind(first) - kind(other)))
+    instead = ", ".join(sorted(kind(other) - kind(first)))
+    difference = f"without {without}" + (f", but with {instead}" if instead else "")
+    return doc.Alternative(
+        **structs.asdict(_execution(model, other)),
+        difference=difference if without else f"with {instead} as well",
+        excluded_by=excluded_by(model, other),
+    )
+
+
+def _linearizable(model: Model, path: str, result: LinearizabilityResult) -> doc.Linearizability:
+    from accordant.describe.histories import history
+
+    claim, verdict, marks = result.claim, result.verdict, result.marks
+    checked = _checked(model, path, claim, result)
+    used = _assumptions(model, () if marks is None else marks.rests_on)
+    remarks = [*map(seen, checked.instances)] + [
+        f"searched in part ({plural(i.states, 'state')}): {i.sizes}" if i.states else skipped(i)
+        for i in checked.skipped
+    ]
+    if result.status in ("holds", "unknown") and marks is not None:
+        why = "their obligation is not proved"
+        if result.misplaced is not None:
+            why = "a mark is misplaced or missing"
+        remarks.append(f"model checked, because the linearization points do not prove it: {why}")
+    return doc.Linearizability(
+        **structs.asdict(checked),
+        object=claim.object,
+        by=claim.by,
+        method="linearization points" if verdict is None else "model checking",
+        depends_on_assumptions=used,
+        rests_on=used,
+        marks=None if marks is None else _property(model, marks),
+        history=history(model, claim, verdict.trace) if isinstance(verdict, Reachable) else None,
+        remarks=remarks,
+    )
+
+
+def _checked(
+    model: Model,
+    path: str,
+    claim: Possibility | Eventuality | Linearizability,
+    result: PossibilityResult | EventualityResult | LinearizabilityResult,
+) -> doc.ModelChecked:
+    verdict, lasso, warning = result.verdict, None, None
+    shown, command = execution(model, verdict), None
+    if shown is not None and isinstance(verdict, Reachable) and verdict.endless is not None:
+        lasso = _lasso(verdict.endless, len(shown.steps))
+        shown = structs.replace(shown, text=f"{shown.text}\n\n{lasso.text}")
+    if isinstance(verdict, Unknown) and verdict.options:
+        command = shlex.join(("accordant", "verify", path, "--only", claim.name, *verdict.options))
+    if isinstance(result, PossibilityResult) and isinstance(stuck := result.with_loss, Reachable):
+        text = f"{claim.name} can become unreachable if messages are lost"
+        warning = doc.LossWarning(text, _execution(model, stuck), stuck.bound)
+    return doc.ModelChecked(
+        name=claim.name,
+        without=[] if isinstance(claim, Linearizability) else list(claim.without),
+        status=result.status,
+        place=place(claim.span),
+        instances=_explored(verdict.instances) if isinstance(verdict, Possible) else [],
+        skipped=_skipped(verdict.skipped) if isinstance(verdict, Possible) else [],
+        execution=shown,
+        excluded_by=excluded_by(model, verdict),
+        lasso=lasso,
+        endless=lasso,
+        searched=verdict.bound if isinstance(verdict, Reachable) else None,
+        reason=verdict.reason if isinstance(verdict, Unknown) else None,
+        next=command,
+        assumes=list(_assumes(model, result)),
+        warning=warning,
+    )
+
+
+def _assumes(model: Model, result: Result) -> Iterator[str]:
+    """Yield what a `possible` that holds takes for granted."""
+    if not isinstance(result, PossibilityResult) or result.status != "holds":
+        return
+    granted = ["any request can be made"] * bool(model.requests)
+    granted += ["any timer can fire, armed or not"] * bool(model.timers)
+    granted += ["every message that was sent can still arrive"] * bool(model.messages)
+    if granted:
+        yield f"assumes that {'; '.join(granted)}"
+    match result.with_loss:
+        case Possible(instances=instances):
+            decided = plural(sum(not one.lacks for one in instances), "instance")
+            yield f"with lost messages no stuck state was found; {decided} fully checked"
+        case Unknown(reason=reason):
+            yield f"not checked with lost messages: {reason}"
+
+
+def _lasso(endless: Endless, steps: int) -> doc.Lasso:
+    due = f"after step {endless.since}" if endless.since else "from the initial state"
+    values: dict[str, Any] = dict(endless.values)
+    what, first = "the premise holds", endless.again + 1
+    if values:
+        what += f" for {', '.join(f'{name} = {value}' for name, value in values.items())}"
+    again = f"step {first} repeats" if first == steps else f"steps {first} to {steps} repeat"
+    raised = f", each time with a greater {' and '.join(endless.raised)}" if endless.raised else ""
+    ending = f"{again} forever{raised}"
+    if first > steps:
+        ending = "the execution can stop here without violating fairness"
+    text = f"{what} {due}, and {ending}"
+    return doc.Lasso(endless.since, endless.again, values, list(endless.raised), text)
+
+
+def _scenario(model: Model, result: ScenarioResult) -> doc.Scenario:
+    scenario, verdict = result.scenario, result.verdict
+    impossible = verdict.span if isinstance(verdict, Impossible) else None
+    return doc.Scenario(
+        name=scenario.name,
+        status=result.status,
+        place=place(scenario.span),
+        violates=scenario.expectation if isinstance(scenario.expectation, str) else None,
+        execution=execution(model, verdict),
+        searched=None if isinstance(verdict, Unknown) else verdict.bound,
+        impossible=place(impossible),
+        impossible_text=None if impossible is None else impossible.text,
+        reason=None if isinstance(verdict, Reachable) else verdict.reason,
+    )
+
+
+def _obligation(model: Model, result: ObligationResult) -> doc.Obligation:
+    one, seconds = result.obligation, round(result.seconds, 3)
+    goal = one.kind, one.name, None if one.action is None else one.action.name, seconds
+    match result.verdict:
+        case Proved(by=by):
+            return doc.Obligation(*goal, "proved", by)
+        case Refuted(counterexample=found):
+            from accordant.describe.executions import counterexample_data
+
+            shown = convert(counterexample_data(model, found), doc.Counterexample)
+            return doc.Obligation(*goal, "refuted", counterexample=shown)
+        case Unknown(reason=reason):
+            return doc.Obligation(*goal, "unknown", reason=reason)

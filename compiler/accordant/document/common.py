@@ -1,0 +1,122 @@
+"""What all documents have, and the records that several of them share."""
+
+from typing import Final, Literal
+
+from msgspec import Struct, field
+
+SCHEMA_VERSION: Final = 1
+"""It changes only if a key is removed or changes its meaning."""
+
+
+class Record(Struct, frozen=True, omit_defaults=True):
+    """A part of a document."""
+
+
+class Place(Record, frozen=True, omit_defaults=False):
+    """A range of a file. Lines and columns count from 1, and `end_column` is exclusive."""
+
+    file: str
+    line: int = 1
+    column: int = 1
+    end_line: int = 1
+    end_column: int = 1
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.line}:{self.column}"
+
+
+class Located(Record, frozen=True):
+    """A text about a place: a step of an execution, a label, or an assumption."""
+
+    text: str
+    place: Place | None
+
+
+class Diagnostic(Record, frozen=True):
+    """An error in a spec, or a warning."""
+
+    code: str
+    severity: Literal["error", "warning"]
+    message: str
+    place: Place
+    help: str | None
+    labels: list[Located]
+
+
+class Document(Record, frozen=True, kw_only=True, tag_field="document"):
+    """The result of one command on one input."""
+
+    schema_version: int = field(default_factory=lambda: SCHEMA_VERSION)  # so never left out
+    file: str
+    protocol: str
+    status: str
+    diagnostics: list[Diagnostic]
+
+
+class Error(Document, frozen=True, kw_only=True, tag="error"):
+    """The command ended without a verdict: the spec has errors, or the time limit was reached."""
+
+    status: Literal["error", "unknown"]
+    message: str
+
+
+class Claim(Record, frozen=True):
+    """A claim of the spec. The `object` is that of a claim of linearizability."""
+
+    kind: Literal["safety", "invariant", "assertion"]
+    name: str
+    place: Place | None
+    object: str | None = None
+
+
+class Action(Record, frozen=True):
+    """An action of the model: a handler, or an event such as a crash."""
+
+    name: str
+    place: Place | None
+
+
+class State(Record, frozen=True):
+    """The `variables` that differ from before, and `records` of messages, requests and outputs."""
+
+    variables: dict[str, str]
+    records: list[str]
+
+
+class Event(Record, frozen=True, kw_only=True, omit_defaults=False):
+    """A step of a node. `duplicate_of` is the step that first delivered the same message."""
+
+    action: str
+    node: str
+    event: str
+    sender: str | None
+    duplicate_of: int | None
+    choices: list[str]
+    arguments: dict[str, bool | str]
+    now: int | None = None
+
+
+class Step(Event, frozen=True, kw_only=True):
+    """A step of an execution, with what it has `changed`."""
+
+    changed: State
+
+
+class Exclusion(Record, frozen=True):
+    """A link declaration under which an execution cannot happen, because of its `step`."""
+
+    declaration: str
+    step: int
+    text: str
+
+
+class Execution(Record, frozen=True):
+    """An execution of the model. `text` has its steps, an empty line, and a sequence diagram."""
+
+    elements: dict[str, list[str] | dict[str, str]]
+    parameters: dict[str, int]
+    constants: dict[str, str]
+    initial: dict[str, str]
+    steps: list[Step]
+    final: State
+    text: str

@@ -1,0 +1,86 @@
+"""The documents of `build` and `validate`."""
+
+from typing import Literal
+
+from accordant.document.common import Document, Record
+from accordant.document.proofs import Checks
+
+
+class Difference(Record, frozen=True):
+    """An input on which the `code` does not take the step of the `model`."""
+
+    setting: dict[str, str]
+    state: dict[str, str]
+    event: str
+    code: list[str]
+    model: list[str]
+
+
+class Part(Record, frozen=True):
+    """The verdict on a part of a module, at a `line` of it."""
+
+    role: str
+    name: str
+    status: Literal["validated", "undecided", "unsupported", "differs"]
+    reason: str
+    line: int | None
+    difference: Difference | None
+
+    @property
+    def title(self) -> str:
+        """The part's name with its role."""
+        return f"{self.role}.{self.name}" if self.role else self.name
+
+
+class Validated(Record, frozen=True):
+    """The verdicts on a module, and what remains `trusted`."""
+
+    status: Literal["validated", "differs", "unknown"]
+    out_of_time: bool
+    checks: list[Part]
+    trusted: list[str]
+
+
+class Validation(Document, frozen=True, kw_only=True, tag="validate"):
+    """The result of `validate` on one module."""
+
+    spec: str
+    out_of_time: bool
+    checks: list[Part]
+    trusted: list[str]
+
+
+class Growth(Record, frozen=True):
+    """A note on a variable that only grows."""
+
+    kind: Literal["growth"]
+    role: str
+    variable: str
+    line: int
+    message: str
+
+
+class Renamed(Record, frozen=True):
+    """A name of the spec that is another in Python."""
+
+    kind: str
+    name: str
+    python: str
+
+
+class Build(Document, frozen=True, kw_only=True, tag="build"):
+    """The result of `build` on one spec. Without `validation`, the module is not proved.
+
+    `open` claims are undecided, and `next` has a command for each. `upgrades` are recorded in the
+    module, and hold within the `limits`.
+    """
+
+    module: str
+    upgrades: list[str]
+    limits: list[str]
+    notes: list[Growth]
+    open: list[str]
+    next: list[str]
+    validation: Validated | None
+    check: Checks | None
+    renamed: list[Renamed]

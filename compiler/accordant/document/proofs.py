@@ -1,0 +1,521 @@
+"""The documents of `verify`, `infer` and `check-proof`."""
+
+from collections.abc import Iterator
+from typing import Any, Literal
+
+from accordant.document.common import (
+    Action,
+    Claim,
+    Document,
+    Event,
+    Exclusion,
+    Execution,
+    Located,
+    Place,
+    Record,
+    State,
+    Step,
+)
+
+
+class Assumption(Record, frozen=True):
+    """What the spec assumes: its `text` there, and its `meaning` in words if that differs."""
+
+    text: str
+    place: Place
+    meaning: str | None = None
+
+
+class Environment(Located, frozen=True):
+    """A declaration about the environment, which the runtime provides."""
+
+    kind: Literal["links", "clocks", "constants"]
+
+
+class Declaration(Record, frozen=True):
+    """A variable, message, request or output, and the `claims` that mention it."""
+
+    name: str
+    place: Place
+    claims: list[str]
+
+
+class Fact(Record, frozen=True):
+    """The verdict on a declared fact, or on the availability or monotonicity of a quorum.
+
+    A refuted one has the `quantities` of nodes and parameters, and the sizes of Venn `regions`.
+    """
+
+    kind: Literal["fact", "available", "monotone"]
+    name: str
+    title: str
+    place: Place | None
+    status: Literal["proved", "refuted", "unknown"]
+    quantities: dict[str, int] | None = None
+    regions: list[dict[Literal["in", "nodes"], list[str] | int]] | None = None
+    explanation: str | None = None
+    threshold: str | None = None
+    reason: str | None = None
+
+
+class Explored(Record, frozen=True):
+    """An instance whose states were all checked.
+
+    It `lacks` the types of which an execution would need another value, and still `decides` or not.
+    """
+
+    sizes: str
+    states: int
+    lacks: list[str]
+    decides: bool
+
+
+class Skipped(Record, frozen=True):
+    """An instance of which only some states were checked."""
+
+    sizes: str
+    states: int
+    reason: str
+
+
+class Searched(Record, frozen=True):
+    """The instances in which a search found no violation."""
+
+    complete: list[Explored]
+    partial: list[Skipped]
+
+
+class Alternative(Execution, frozen=True):
+    """A further counterexample, and its `difference` from the first."""
+
+    difference: str
+    excluded_by: list[Exclusion]
+
+
+class Property(Record, frozen=True):
+    """The verdict on a safety property, an invariant or an assertion.
+
+    Its proof `depends_on` other claims and `depends_on_assumptions`; `leans_on` and `rests_on` are
+    the same. `fails`: an obligation of its own is not proved. `lemmas` counts the inferred
+    invariants. `searched` says which executions were searched, and `checked` lists the instances.
+    """
+
+    kind: Literal["safety", "invariant", "assertion"]
+    name: str
+    status: Literal["proved", "refuted", "unknown"]
+    place: Place | None
+    depends_on: list[str]
+    leans_on: list[str]
+    depends_on_assumptions: list[Assumption]
+    rests_on: list[Assumption]
+    fails: bool
+    lemmas: int
+    execution: Execution | None
+    excluded_by: list[Exclusion]
+    others: list[Alternative]
+    searched: str | None
+    checked: Searched | None
+
+
+class Lasso(Record, frozen=True):
+    """How an execution continues forever.
+
+    The premise holds for `values` from state `since`, and the steps after state `again` repeat,
+    each time with greater values of the `raised` types.
+    """
+
+    since: int
+    again: int
+    values: dict[str, Any]
+    raised: list[str]
+    text: str
+
+
+class LossWarning(Record, frozen=True):
+    """An execution after which a `possible` goal is unreachable if messages are lost."""
+
+    text: str
+    execution: Execution
+    searched: str
+
+
+class ModelChecked(Record, frozen=True):
+    """The verdict on a `possible` or an `eventually`. `endless` is the same as `lasso`.
+
+    `next` is a command that may decide it.
+    """
+
+    name: str
+    without: list[str]
+    status: Literal["proved", "holds", "refuted", "unknown"]
+    place: Place | None
+    instances: list[Explored]
+    skipped: list[Skipped]
+    execution: Execution | None
+    excluded_by: list[Exclusion]
+    lasso: Lasso | None
+    endless: Lasso | None
+    searched: str | None
+    reason: str | None
+    next: str | None
+    assumes: list[str]
+    warning: LossWarning | None
+
+
+class Operation(Record, frozen=True):
+    """An operation, with the numbers of its steps. Without a `request`, it is a stray output."""
+
+    node: str
+    request: str | None
+    invoked: int | None
+    output: str | None
+    answered: int | None
+
+
+class Linearizability(ModelChecked, frozen=True):
+    """The verdict on a `linearizable`. `marks` is that on its linearization points."""
+
+    object: str
+    by: str | None
+    method: Literal["linearization points", "model checking"]
+    depends_on_assumptions: list[Assumption]
+    rests_on: list[Assumption]
+    marks: Property | None
+    history: list[Operation] | None
+    remarks: list[str]
+
+    @property
+    def misplaced(self) -> Execution | None:
+        """An execution that violates the marks, unless the claim itself is refuted."""
+        return None if self.marks is None or self.status == "refuted" else self.marks.execution
+
+
+class Scenario(Record, frozen=True):
+    """The verdict on a scenario. `impossible` is its first line that cannot follow the others."""
+
+    name: str
+    status: Literal["happens", "does not happen", "unknown"]
+    place: Place | None
+    violates: str | None
+    execution: Execution | None
+    searched: str | None
+    impossible: Place | None
+    impossible_text: str | None
+    reason: str | None
+
+
+class Counterexample(Record, frozen=True):
+    """A counterexample to induction. Unless it is `real`, its quorums cannot exist."""
+
+    elements: dict[str, list[str] | dict[str, str]]
+    constants: dict[str, str]
+    initial: dict[str, str]
+    before: State
+    step: Event | None
+    after: State | None
+    real: bool
+    text: str
+    parameters: dict[str, int] | None = None
+    changed: State | None = None
+
+
+class Goal(Record, frozen=True):
+    """That a claim holds initially, that an action preserves it, or that an assertion holds."""
+
+    kind: Literal["initial", "preserved", "assertion"]
+    name: str
+    action: str | None
+    seconds: float
+
+
+class Obligation(Goal, frozen=True):
+    """The verdict on a proof obligation. `untouched`: the action changes nothing in the claim."""
+
+    status: Literal["proved", "refuted", "unknown"]
+    by: Literal["solver", "cache", "untouched"] | None = None
+    counterexample: Counterexample | None = None
+    reason: str | None = None
+
+
+class Finding(Record, frozen=True):
+    """An error, such as vacuity, or a note. One that is `undecided` keeps the spec from passing."""
+
+    severity: Literal["error", "note"]
+    kind: str
+    name: str
+    message: str
+    place: Place | None
+    undecided: bool
+
+
+class Node(Record, frozen=True):
+    """A claim in the dependency graph, with the actions for which it is `open`.
+
+    `blocked`: its own obligations are proved, but a claim that it `needs` is open.
+    """
+
+    name: str
+    kind: str
+    inferred: bool
+    status: Literal["proved", "refuted", "open", "blocked"]
+    text: str
+    needs: list[str]
+    open: list[str | None]
+    line: int | None = None
+
+
+class Relevant(Record, frozen=True):
+    """The part of a counterexample that matters. The claim is false for the `instance`."""
+
+    where: list[str]
+    before: list[str]
+    step: str
+    after: list[str]
+    instance: list[str]
+
+
+class Failure(Record, frozen=True):
+    """The obligation of a failed proof to work on, and the `command` to run next.
+
+    `inference` is why that gave up. The search that is described by `searched` and `checked` found
+    no violation of the claims `not_violated`.
+    """
+
+    name: str | None
+    action: str | None
+    relevant: Relevant | None
+    inference: str | None
+    searched: str | None
+    checked: Searched | None
+    not_violated: list[str]
+    advice: str
+    command: str
+    obligation: Obligation | None
+
+
+class SlowObligation(Goal, frozen=True):
+    """An obligation that was proved again.
+
+    `applied` counts the instantiations of each hypothesis; it `needed` some of those `given`.
+    """
+
+    attempts: int
+    applied: dict[str, int]
+    needed: list[str]
+    given: int
+
+
+class Profile(Record, frozen=True):
+    """The seconds of solving: in all, by action and by claim."""
+
+    seconds: float
+    actions: dict[str, float]
+    claims: dict[str, float]
+    slowest: list[SlowObligation]
+    advice: list[str]
+
+
+class UpgradeStep(Step, frozen=True, kw_only=True):
+    """A step of a node in some `version`, whose handler is at `place`."""
+
+    version: str
+    place: Place | None
+
+
+class UpgradeExecution(Execution, frozen=True):
+    """A counterexample to an upgrade, with the `versions` that the nodes start in."""
+
+    steps: list[UpgradeStep]  # type: ignore[assignment]  # narrowed, and never changed
+    versions: dict[str, str]
+    violates: str
+    place: Place | None
+    searched: str
+
+
+class UpgradeMode(Record, frozen=True):
+    """The verdict on one way to upgrade."""
+
+    status: str
+    reason: str
+    execution: UpgradeExecution | None
+    details: list[str]
+
+
+class Version(Record, frozen=True):
+    """The verdict on one version by itself."""
+
+    label: str
+    file: str
+    status: str
+
+
+class Upgrade(Record, frozen=True):
+    """The verdicts on an upgrade that is `declared` in the spec, or given as `arguments`.
+
+    `mode` was asked for, and `unsafe` is a version that is refuted by itself. `spec_seconds` is the
+    time for the new version alone.
+    """
+
+    status: str
+    versions: list[Version]
+    mode: str | None
+    arguments: str
+    declared: bool
+    unsafe: str | None
+    stop: UpgradeMode
+    rolling: UpgradeMode
+    rollback: UpgradeMode
+    notes: list[str]
+    assumptions: list[str]
+    spec_seconds: float
+
+    @property
+    def modes(self) -> dict[str, UpgradeMode]:
+        """The verdicts by mode, the weakest first."""
+        return {"stop": self.stop, "rolling": self.rolling, "rollback": self.rollback}
+
+
+class Unconfirmed(Record, frozen=True):
+    """An obligation that the proof checker has not confirmed. `part` is `spec` or a mode."""
+
+    part: str
+    name: str
+    reason: str
+
+
+class Checker(Record, frozen=True):
+    """The result of the proof checker."""
+
+    status: str
+    solver: str
+    solver_version: str
+    obligations: int
+    confirmed: int
+    undecided: list[Unconfirmed]
+    rejected: list[Unconfirmed]
+
+
+class Interpreter(Record, frozen=True):
+    """The interpreter's random `executions`, and how many of the report's it has `replayed`."""
+
+    executions: int
+    steps: int
+    decided: list[str]
+    replayed: int
+    undecided: list[dict[Literal["name", "reason"], str]]
+
+
+class Certificate(Record, frozen=True):
+    """The file of a certificate, and the `reason` if it was not `written`."""
+
+    file: str
+    written: bool
+    reason: str
+
+
+class Checks(Record, frozen=True, omit_defaults=False):
+    """The independent checks. A `doubt` has turned a pass into `unknown`."""
+
+    checker: Checker
+    interpreter: Interpreter | None
+    certificate: Certificate | None = None
+    doubt: str | None = None
+
+
+class Verification(Document, frozen=True, kw_only=True, tag="verify"):
+    """The result of `verify` on one spec.
+
+    `selected` is `--only`, and `given` are the properties that it assumed. `inferred` names the
+    inferred invariants. A proof holds for any number of nodes of the `roles`. `cycles` take it out
+    of the decidable fragment, and are listed if the solver gave up. `rests_on` is the same as
+    `depends_on_assumptions`.
+    """
+
+    selected: list[str]
+    given: list[str]
+    depends_on_assumptions: list[Assumption]
+    rests_on: list[Assumption]
+    seconds: float
+    assumptions: list[Assumption]
+    environment: list[Environment]
+    inferred: list[str]
+    inference_notes: list[str]
+    graph: list[Node]
+    failure: Failure | None
+    profile: Profile | None
+    cycles: list[str]
+    roles: list[str]
+    quorums: list[str]
+    claims: list[Claim]
+    actions: list[Action]
+    declarations: list[Declaration]
+    facts: list[Fact]
+    properties: list[Property]
+    linearizabilities: list[Linearizability]
+    possibilities: list[ModelChecked]
+    eventualities: list[ModelChecked]
+    scenarios: list[Scenario]
+    obligations: list[Obligation]
+    findings: list[Finding]
+    upgrade: Upgrade | None = None
+    upgrade_skipped: bool = False
+    check: Checks | None = None
+
+    @property
+    def liveness(self) -> list[ModelChecked]:
+        """The verdicts on `possible` and `eventually`."""
+        return [*self.possibilities, *self.eventualities]
+
+    def verdicts(self) -> Iterator[Fact | Property | ModelChecked | Scenario]:
+        """Yield the verdicts on the spec's own claims, in the order of the report."""
+        yield from self.facts
+        yield from (one for one in self.properties if one.name not in self.inferred)
+        yield from (*self.linearizabilities, *self.liveness, *self.scenarios)
+
+
+class Lemma(Record, frozen=True):
+    """An inferred declaration."""
+
+    name: str
+    text: str
+
+
+class Inference(Document, frozen=True, kw_only=True, tag="infer"):
+    """The result of `infer`. `text` has the `definitions` and `invariants`, for the spec.
+
+    If they are not `complete`, they suffice for the claims `proved`, `state` could not be excluded,
+    and `attempt` is the verification with them.
+    """
+
+    complete: bool
+    invariants: list[Lemma]
+    definitions: list[Lemma]
+    text: str
+    proved: list[str]
+    reason: str | None
+    state: str | None
+    failure: Failure | None
+    attempt: Verification | None
+
+
+class Scripts(Record, frozen=True):
+    """How many SMT-LIB scripts were written, and how many of an earlier run removed."""
+
+    directory: str
+    written: int
+    removed: int
+
+
+class ProofCheck(Document, frozen=True, kw_only=True, tag="check-proof"):
+    """The result of `check-proof`. The certificate has `upgrades`, and lacks `uncovered` claims."""
+
+    certificate: str
+    solver: str
+    solver_version: str
+    obligations: int
+    confirmed: int
+    undecided: list[Unconfirmed]
+    rejected: list[Unconfirmed]
+    upgrades: list[str]
+    uncovered: list[str]
+    smtlib: Scripts | None

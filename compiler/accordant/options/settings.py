@@ -1,0 +1,340 @@
+"""The settings of each pipeline. A field is a keyword of the API and a flag of the command."""
+
+# ruff: noqa: RUF009  # `option` returns a `field`
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import MISSING, dataclass, field, fields
+from pathlib import Path
+from typing import Any, Final, Literal, Self, TypeAlias
+
+from accordant.errors import UsageError
+from accordant.modelcheck import LIVENESS_STATES
+from accordant.options import kinds
+from accordant.options.kinds import (
+    COUNT,
+    DIRECTORY,
+    FILE,
+    FLAG,
+    INTEGER,
+    SECONDS,
+    SPEC,
+    Kind,
+    one_of,
+    unchecked,
+)
+
+Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
+MODES: Final[tuple[Mode, ...]] = ("stop", "rolling", "rollback")
+"""The ways to upgrade a cluster. Each includes the executions of the one before."""
+
+TIME_LIMIT: Final = "time limit; what is undecided by then is unknown"
+
+
+def option(kind: Kind, help: str, default: object = None, *flags: str) -> Any:
+    """Declare an option. Unless `flags` are given, its flag is its name.
+
+    The flag of one that is true by default is `--no-NAME`, which `help` describes.
+    """
+    return field(default=default, metadata={"kind": kind, "help": help, "flags": flags})
+
+
+def _previous(purpose: str) -> Any:
+    return option(kinds.VERSIONS, f"{purpose} (repeatable, oldest first)", (), "--from")
+
+
+def _mode(help: str) -> Any:
+    return option(one_of(*MODES), help)
+
+
+def _workers() -> Any:
+    return option(kinds.SCHEDULER, "distribute the work over a Dask cluster")
+
+
+def _jobs() -> Any:
+    return option(COUNT, "number of processes (default: one per core)")
+
+
+def _cache() -> Any:
+    where = "the cache directory (default: `ACCORDANT_CACHE`, or the user's cache directory)"
+    return option(kinds.CACHE, where, True, "--cache")
+
+
+def _safety_only() -> Any:
+    return option(FLAG, "evaluate safety properties, not invariants", False)
+
+
+def _module_spec() -> Any:
+    return option(SPEC, "the spec (default: the path recorded in the module)")
+
+
+def _save_executions() -> Any:
+    return option(DIRECTORY, "save each execution found as a schedule for `simulate --replay`")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Settings:
+    """Options whose values are checked."""
+
+    @classmethod
+    def of(cls, given: Mapping[str, Any]) -> Self:
+        """Return the settings among some arguments. Raises `UsageError` for an invalid one."""
+        return cls(
+            **{
+                one.name: one.metadata["kind"].check(one.name, given[one.name])
+                for one in fields(cls)
+                if one.name in given and not (given[one.name] is None and one.default is None)
+            }
+        )
+
+
+@dataclass(frozen=True, kw_only=True)
+class UpgradeSettings(Settings):
+    """The options that select an upgrade."""
+
+    previous: tuple[Path, ...] = _previous(
+        "an earlier version to upgrade from: a spec, or a module whose spec is unchanged"
+    )
+    mode: Mode | None = _mode("require this kind of upgrade, and check no other")
+    timeout: float = option(SECONDS, TIME_LIMIT, 300.0)
+
+
+@dataclass(frozen=True, kw_only=True)
+class ProofSettings(UpgradeSettings):
+    """The options that `verify` and `build` share."""
+
+    liveness_states: int = option(
+        COUNT, "check liveness in up to N states per instance", LIVENESS_STATES
+    )
+    size: tuple[tuple[str, int], ...] = option(
+        kinds.SIZES,
+        "fix numbers of nodes and values, and values of parameters, in the instances for liveness "
+        "and linearizability",
+        (),
+    )
+    jobs: int | None = _jobs()
+    workers: str | None = _workers()
+    cache: bool | Path = _cache()
+
+
+@dataclass(frozen=True, kw_only=True)
+class VerifySettings(ProofSettings):
+    """The options of `verify`."""
+
+    only: tuple[str, ...] = option(
+        kinds.NAMES, "check only this property, fact, scenario or action (repeatable)", ()
+    )
+    search: float | None = option(
+        SECONDS,
+        "time limit of the counterexample search (default: as long as inference may take, and "
+        "without inference 60 per unproved property)",
+    )
+    infer: bool = option(FLAG, "do not infer missing invariants", True)
+    infer_time: float | None = option(
+        SECONDS,
+        "time limit for invariant inference (default: until `--timeout`; with `--search` 240, or "
+        "its value if that is below 60 or above 240)",
+    )
+    counterexamples: int = option(COUNT, "show up to N different counterexamples per property", 1)
+    seed: int = option(INTEGER, "the random seed", 0)
+    profile: bool = option(
+        FLAG, "prove without the cache, and report where the solver spends its time", False
+    )
+    details: bool = option(
+        FLAG, "if the proof fails, print all verdicts and whole states, not a summary", False
+    )
+    save_executions: Path | None = _save_executions()
+    check: bool = option(
+        FLAG, "check the verdicts again, with the independent proof checker and interpreter", False
+    )
+    certificate: Path | None = option(
+        FILE, "check the proof, and write its certificate for `check-proof`"
+    )
+
+    def __post_init__(self) -> None:
+        if self.mode is not None and self.only:
+            raise UsageError("--mode cannot be combined with --only")
+        if self.previous and (self.only or self.profile):
+            raise UsageError("--from cannot be combined with --only or --profile")
+
+    @property
+    def rechecks(self) -> bool:
+        """Whether the proof checker runs."""
+        return self.check or self.certificate is not None
+
+
+@dataclass(frozen=True, kw_only=True)
+class BuildSettings(ProofSettings):
+    """The options of `build`."""
+
+    output: Path = option(DIRECTORY, "output directory", Path("generated"))
+    unproved: bool = option(
+        FLAG, "skip verification and validation; the module's header records this", False
+    )
+    check: bool = option(FLAG, "write nothing; fail if a module is out of date", False)
+
+    @property
+    def proof(self) -> VerifySettings:
+        """The settings with which each spec is verified."""
+        return VerifySettings(**{f.name: getattr(self, f.name) for f in fields(ProofSettings)})
+
+
+@dataclass(frozen=True, kw_only=True)
+class CheckProofSettings(UpgradeSettings):
+    """The options of `check-proof`."""
+
+    spec: Path = option(SPEC, "the spec that the certificate was written for", MISSING)
+    smtlib: Path | None = option(DIRECTORY, "write an SMT-LIB script for each obligation")
+    jobs: int | None = _jobs()
+    cache: bool | Path = _cache()
+
+
+@dataclass(frozen=True, kw_only=True)
+class InferSettings(Settings):
+    """The options of `infer`."""
+
+    write: bool = option(FLAG, "write the invariants into the spec, after its properties", False)
+    time: float = option(SECONDS, TIME_LIMIT, 300.0, "--timeout", "--time")
+    seed: int = option(INTEGER, "the random seed", 0)
+    jobs: int | None = _jobs()
+    cache: bool | Path = _cache()
+
+
+@dataclass(frozen=True, kw_only=True)
+class ExploreSettings(Settings):
+    """The options of `explore`."""
+
+    size: tuple[tuple[str, int], ...] = option(
+        kinds.SIZES,
+        "numbers of nodes and values, values of parameters, int=N for integers from -N to N, and "
+        "list=N for lists of up to N elements; the others keep growing",
+        (),
+    )
+    time: float | None = option(
+        SECONDS, f"{TIME_LIMIT} (default 60, or none with `--size`)", None, "--timeout", "--time"
+    )
+    memory: float = option(
+        kinds.GIGABYTES, "memory limit for states, beyond which the queue spills to a file", 4.0
+    )
+    symmetry: bool = option(
+        FLAG, "turn off symmetry reduction", True, "--no-symmetry", "--all-names"
+    )
+    resume: bool = option(
+        FLAG, "continue from the checkpoint of an interrupted or timed-out search", False
+    )
+    save_executions: Path | None = _save_executions()
+    workers: str | None = _workers()
+
+
+@dataclass(frozen=True, kw_only=True)
+class ValidateSettings(Settings):
+    """The options of `validate`."""
+
+    spec: Path | None = _module_spec()
+    previous: tuple[Path, ...] = _previous("an earlier version that was given to `build`")
+    timeout: float = option(SECONDS, TIME_LIMIT, 300.0)
+    cache: bool | Path = _cache()
+
+
+@dataclass(frozen=True, kw_only=True)
+class SimulateSettings(Settings):
+    """The options of `simulate`. `replay` is a path or a schedule, and `play` maps to players."""
+
+    nodes: Mapping[str, int] | str | None = option(
+        unchecked("ROLE=N,…"), "number of nodes per role (default 3), and parameter values"
+    )
+    constants: Path | None = option(
+        FILE,
+        "the values of constants: a TOML table for each role or node, and `[constants]` for shared "
+        "ones (default: random for each seed)",
+    )
+    seeds: int = option(COUNT, "number of seeds to run", 100)
+    steps: int = option(COUNT, "handler steps per seed", 200)
+    first_seed: int = option(INTEGER, "the first seed", 0)
+    check: Literal["every", "end", "off"] = option(
+        one_of("every", "end", "off"),
+        "evaluate properties after every step or at the end; `off` also skips conformance checking",
+        "every",
+    )
+    safety_only: bool = _safety_only()
+    faults: Literal["all", "none"] = option(
+        one_of("all", "none"), "inject every kind of fault, or none", "all"
+    )
+    spec: Path | None = _module_spec()
+    previous: tuple[Path, ...] = _previous(
+        "start the nodes in this version, and upgrade them during each run"
+    )
+    mode: Mode | None = _mode(
+        "the kind of upgrade (default: the most that was proved, else rolling)"
+    )
+    play: Mapping[str, Any] | None = option(
+        unchecked("NAME=CODE", repeatable=True),
+        "model-based testing: let your own code play a role or a node; CODE is a command that "
+        "speaks JSON lines, or FILE.py:CLASS (repeatable)",
+    )
+    play_timeout: float | None = option(
+        SECONDS, "time limit for each step of that code (default 10)"
+    )
+    allow_omissions: bool = option(
+        FLAG, "let that code ignore events, and omit messages and timers", False
+    )
+    replay: Any = option(unchecked("FILE", Path), "replay this schedule instead of running seeds")
+    save: bool | Path = option(
+        kinds.OPTIONAL_FILE,
+        "where to write the shrunk schedule of a violation (default: violation-SEED.json)",
+        False,
+    )
+    timeout: float | None = option(SECONDS, f"{TIME_LIMIT} (default: none)")
+    jobs: int | None = _jobs()
+    workers: str | None = _workers()
+
+    def __post_init__(self) -> None:
+        if self.play is None and (self.allow_omissions or self.play_timeout is not None):
+            raise UsageError("--allow-omissions and --play-timeout need --play")
+        others = self.previous or self.mode or self.workers or self.check != "every"
+        if self.play is not None and others:
+            raise UsageError("--play cannot be combined with --from, --mode, --workers or --check")
+
+
+@dataclass(frozen=True, kw_only=True)
+class ConformanceSettings(Settings):
+    """The options of `check-trace` for both kinds of input."""
+
+    spec: Path = option(SPEC, "the spec to check against", MISSING)
+    timeout: float | None = option(SECONDS, f"{TIME_LIMIT} (default: none)")
+
+
+@dataclass(frozen=True, kw_only=True)
+class TraceSettings(ConformanceSettings):
+    """The options of `check-trace` for traces of Accordant's nodes."""
+
+    module: kinds.PathLike | None = option(
+        unchecked("FILE", Path), "the module that the nodes ran (default: generated from the spec)"
+    )
+    previous: tuple[Path, ...] = _previous("an earlier version that nodes ran")
+    mode: Mode | None = _mode("the kind of upgrade (default: the one that the traces show)")
+    properties: int | Literal["never", "end"] = option(
+        kinds.INTERVAL, "also evaluate the properties, after every N steps or at the `end`", "never"
+    )
+    safety_only: bool = _safety_only()
+
+
+@dataclass(frozen=True, kw_only=True)
+class LogSettings(ConformanceSettings):
+    """The options of `check-trace` for logs of other programs."""
+
+    map: Callable[..., Any] | str | None = option(
+        unchecked("FILE.py:FUNCTION"), "for logs: a function from a line to its events"
+    )
+    nodes: Mapping[str, int | Sequence[str]] | str | None = option(
+        unchecked("ROLE=NAME,…", repeatable=True),
+        "for logs: the nodes of a role or their number, and parameter values",
+    )
+    logged: Iterable[str] | str = option(
+        unchecked("EVENT,…", repeatable=True),
+        "for logs: events that the program logs even if this log has none, or `all`",
+        (),
+    )
+    constants: Path | None = option(FILE, "for logs: the values of constants, as for `simulate`")
+    search: int = option(COUNT, "for logs: how many steps to try for one line", 100_000)

@@ -1,0 +1,198 @@
+"""`verify`: compile, prove, search, infer, check.
+
+`proof.py` has the three steps in the middle, and `upgrade_modes.py` applies them to an upgrade.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from difflib import get_close_matches
+from pathlib import Path
+from textwrap import fill
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from accordant.describe.verify import verification, with_verdict
+from accordant.document.proofs import Verification
+from accordant.document.status import UNFINISHED
+from accordant.errors import UsageError
+from accordant.frontend import Compiled, compile_within
+from accordant.options.settings import VerifySettings
+from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
+from accordant.pipeline.proof import prove
+from accordant.pipeline.saved_executions import save_executions
+from accordant.pipeline.sizes import sized_for
+from accordant.pipeline.upgrade_plan import Plan, plan_of
+from accordant.prove.claims import names_of
+from accordant.verdict import NotReached, Reachable, Report, Result, Unknown, report_so_far
+
+if TYPE_CHECKING:
+    from accordant_common.workers.pool import Crew
+
+    from accordant.pipeline.upgrade_verdicts import Checked
+
+Keep = Callable[[Verification, Extras], None]
+"""Takes a result that more time would not change, as the next run would give it."""
+
+
+def verify(
+    paths: Sequence[Path], settings: VerifySettings, call: Call, keep: Keep
+) -> list[Verification]:
+    """Verify specs. With `only`, those that have none of the names are left out."""
+    if settings.certificate is not None:
+        from accordant.pipeline.certificates import check_writable
+
+        if settings.only or len(paths) > 1:
+            raise UsageError("--certificate is for one whole spec: name one, without --only")
+        check_writable(settings.certificate)
+
+    # Compile all specs before any is proved, so that errors show at once.
+    compiled = [compile_within(path, settings.timeout) for path in paths]
+    _check_selection(settings, compiled)
+    plans = [None if settings.only else plan_of(one, settings) for one in compiled]
+
+    documents, models = [], [one.model for one in compiled]
+    with worker_pool(settings.workers) as pool:
+        for one, plan in zip(compiled, plans, strict=True):
+            call.begin(one.model.name, Warnings.of(() if settings.previous else one.warnings))
+            if not settings.only or {*settings.only} & {*names_of(one.model)}:
+                own = sized_for(one.model, settings, models)
+                documents.append(_verify(one, plan, own, pool, call, keep))
+    return documents
+
+
+def _verify(
+    one: Compiled,
+    plan: Plan | None,
+    settings: VerifySettings,
+    pool: Crew | None,
+    call: Call,
+    keep: Keep,
+) -> Verification:
+    # Prove; for what remains open, search for counterexamples and infer invariants.
+    stream, upgrade, warnings = _Stream(one, settings, call), None, one.warnings
+    if plan is None:
+        report = stream.prove(settings, pool)
+        document = verification(report, one.source.path, warnings)
+    else:
+        from accordant.pipeline.upgrade_modes import check_upgrade, upgrade_document
+
+        declared = not settings.previous  # `--from` omits the verdicts on the spec by itself
+        upgrade = check_upgrade(
+            plan, settings, pool, call, first=stream.prove if declared else None
+        )
+        report, warnings = upgrade.new, upgrade.all_warnings
+        document = upgrade_document(upgrade, declared)
+        call.warn(Warnings.of([w for w in warnings if not declared or w not in one.warnings]))
+    document = stream.in_order(document)
+
+    # Check the verdicts independently.
+    if settings.rechecks:
+        from accordant.pipeline.independent_checks import with_checks
+
+        document = with_checks(document, one, report, upgrade, settings, call)
+
+    extras = Extras(one.source, Warnings.of(warnings), stream.details)
+    call.report(document, extras)
+    if _is_settled(report) and (upgrade is None or upgrade.is_settled):
+        cached = [replace(o, by="cache") if o.by == "solver" else o for o in document.obligations]
+        keep(replace(document, obligations=cached), extras)
+    if settings.save_executions is not None:
+        _save(settings.save_executions, one, report, upgrade, call)
+    return document
+
+
+class _Stream:
+    """Reports each verdict on a spec as it comes, in an unfinished document."""
+
+    def __init__(self, one: Compiled, settings: VerifySettings, call: Call) -> None:
+        self.details = settings.details or settings.profile
+        self._one, self._call, self._known = one, call, list[Result]()
+        empty = verification(report_so_far(one.model, ()), one.source.path)
+        self._document = replace(empty, status=UNFINISHED)
+
+    def prove(self, settings: VerifySettings, pool: Crew | None) -> Report:
+        """Return the report. After an interrupt, show the verdicts that were held back."""
+        try:
+            return prove(self._one, settings, pool, self._call, self._add)
+        except KeyboardInterrupt:
+            if self._known:
+                self._call.report(self._document, Extras(self._one.source, details=True))
+            raise
+
+    def _add(self, result: Result) -> None:
+        self._known.append(result)
+        self._document = with_verdict(self._document, self._one.model, self._known)
+        self._call.report(self._document, Extras(self._one.source, details=self.details))
+
+    def in_order(self, final: Verification) -> Verification:
+        """Return the final document with its facts as they were reported: inferred ones last."""
+        order = {(fact.kind, fact.name): n for n, fact in enumerate(self._document.facts)}
+        facts = sorted(final.facts, key=lambda fact: order.get((fact.kind, fact.name), len(order)))
+        return replace(final, facts=facts)
+
+
+def _check_selection(settings: VerifySettings, compiled: list[Compiled]) -> None:
+    """Raise `UsageError` unless the names of `--only` exist, and suit the other options."""
+    known = list(dict.fromkeys(name for one in compiled for name in names_of(one.model)))
+    for name in settings.only:
+        if name not in known:
+            close = get_close_matches(name, known, 1)
+            if close:
+                raise UsageError(f"--only: unknown name `{name}`; did you mean `{close[0]}`?")
+            listed = fill(", ".join(known), 98, initial_indent="  ", subsequent_indent="  ")
+            raise UsageError(f"--only: unknown name `{name}`; the names are\n{listed}")
+    handlers = {action.name for one in compiled for action in one.model.actions}
+    if settings.check and (chosen := sorted(handlers.intersection(settings.only))):
+        raise UsageError(
+            f"--check needs whole proofs, but --only selects the handler `{chosen[0]}`; "
+            "select claims instead"
+        )
+
+
+def _is_settled(report: Report) -> bool:
+    """Whether more time would change nothing: all is proved, or refuted by an execution."""
+    if any(finding.kind == "unseen_action" for finding in report.findings):
+        return False  # with more time it may be shown to be unreachable
+    if any(isinstance(result.with_loss, Unknown) for result in report.possibilities):
+        return False
+    return report.status == "proved" or (
+        report.status == "refuted"
+        and not any(finding.undecided for finding in report.findings)
+        and all(result.status != "unknown" for result in report.properties)
+        and all(result.status != "unknown" for result in report.linearizabilities)
+        and all(result.status != "unknown" for result in report.in_instances)
+        and all(result.status != "unknown" for result in report.scenarios)
+        and not any(isinstance(result.execution, NotReached) for result in report.properties)
+    )
+
+
+def _save(
+    directory: Path, one: Compiled, report: Report, upgrade: Checked | None, call: Call
+) -> None:
+    """Write each execution that was found as a schedule for `simulate --replay`."""
+    save_executions(directory, one, _executions(report), call.warn)
+    if upgrade is None:
+        return
+    if upgrade.unsafe is not None:
+        index, alone = upgrade.unsafe
+        save_executions(directory, upgrade.plan.old[index], [(alone.name, alone)], call.warn)
+    for mode, found in upgrade.attempts.items():
+        if found.execution is not None:
+            named = [(f"{mode}-{found.execution.name}", found.execution)]
+            save_executions(directory, found.composed, named, call.warn)
+
+
+def _executions(report: Report) -> Iterator[tuple[str, Reachable]]:
+    """Yield the executions that were found, each with a name for its file."""
+    yield from ((execution.name, execution) for execution in report.executions)
+    for found in report.properties:
+        for number, other in enumerate(found.others, 2):
+            yield f"{other.name}-{number}", other
+    for checked in report.linearizabilities:
+        if checked.misplaced is not None:
+            yield f"{checked.claim.name}-marks", checked.misplaced
+    for result in report.scenarios:
+        if isinstance(result.verdict, Reachable):
+            yield result.scenario.name, result.verdict

@@ -1,1 +1,0 @@
-"""Results as the data that `--json` prints."""

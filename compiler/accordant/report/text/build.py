@@ -1,0 +1,46 @@
+"""The report of `build` as text."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from accordant.document.modules import Build
+from accordant.report.text import independent_checks, validation
+
+_COMPARED: Final = {
+    "stale": "out of date: differs from the output of `accordant build`",
+    "unknown": "unknown: the code is up to date, but the time limit was reached before the "
+    "header's statement on validation was checked; raise it with --timeout",
+}
+
+
+def build_lines(document: Build) -> Iterator[str]:
+    """Yield the report on one module."""
+    module, spec, validated = document.module, document.file, document.validation
+    if document.status == "written":
+        yield f"{module}: written{', not proved' if validated is None else ''}"
+        yield from (f"  {line}" for line in document.upgrades)
+        yield from (f"  note: {limit}" for limit in document.limits)
+        if document.check is not None:
+            yield from (f"  {line}" for line in independent_checks.lines(document.check))
+        if validated is not None:
+            yield from validation.build_lines(validated, module)
+        yield from (f"{spec}:{note.line}: note: {note.message}" for note in document.notes)
+        for one in document.renamed:
+            what = f"the {one.kind} `{one.name}` is called `{one.python}`"
+            yield f"{spec}: note: {what} in the module"
+    elif document.status != "current":
+        yield comparison(document)
+    yield from (f"{module}: unknown: {message}" for message in undecided(document).values())
+
+
+def comparison(document: Build) -> str:
+    """Return why `build --check` does not pass."""
+    return f"{document.module}: {_COMPARED[document.status]}"
+
+
+def undecided(document: Build) -> dict[str, str]:
+    """Return a message for each open claim."""
+    commands = zip(document.open, document.next, strict=True)
+    return {name: f"{name} is undecided; run `{run}` for the reason" for name, run in commands}

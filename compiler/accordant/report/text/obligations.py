@@ -1,0 +1,73 @@
+"""Proof obligations in words: failed ones, undecided ones, and where their time went."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from textwrap import wrap
+
+from accordant.document.proofs import Goal, Profile, Verification
+from accordant.report.text.plurals import plural
+
+
+def violation(goal: Goal) -> str:
+    """Return the sentence that says that an obligation fails."""
+    if goal.action is None:
+        return f"{goal.name} does not hold initially"
+    if goal.kind == "assertion":
+        return f"{goal.name} of {goal.action} does not hold"
+    return f"{goal.action} does not preserve {goal.name}"
+
+
+def question(goal: Goal) -> str:
+    """Return an obligation as a question."""
+    if goal.action is None:
+        return f"does {goal.name} hold initially?"
+    if goal.kind == "assertion":
+        return f"does {goal.name} of {goal.action} hold?"
+    return f"does {goal.action} preserve {goal.name}?"
+
+
+def undecided(document: Verification) -> Iterator[str]:
+    """Yield the open obligations by reason, and what makes such proofs hard."""
+    reasons: dict[str, list[Goal]] = {}
+    for one in document.obligations:
+        if one.reason is not None:
+            reasons.setdefault(one.reason, []).append(one)
+    for reason, goals in reasons.items():
+        yield from ("", f"not decided: {reason}", *(f"  {question(goal)}" for goal in goals))
+    if any("solver" in reason for reason in reasons):
+        yield (
+            "These obligations may still hold. Split properties that make several claims, and state"
+        )
+        yield "the facts that the steps rely on as separate invariants."
+    if document.cycles:
+        yield "The proof is outside the decidable fragment (EPR), because"
+        yield from document.cycles
+        yield "Avoid the `exists` if you can, for example with a variable that stores the witness."
+
+
+def profile_lines(profile: Profile) -> Iterator[str]:
+    """Yield the lines on the time that a proof took."""
+    if not profile.slowest:
+        yield "  time: no obligation needed the solver"
+        return
+    yield f"  time: {profile.seconds:.1f} s of solving"
+    for title, times in (("by action", profile.actions), ("by claim", profile.claims)):
+        yield f"    {title}: {', '.join([f'{name} {s:.1f} s' for name, s in times.items()][:3])}"
+    yield "  the slowest obligations, proved again with profiling"
+    for one in profile.slowest:
+        goal = f"{one.action} {'asserts' if one.kind == 'assertion' else 'keeps'} {one.name}"
+        yield f"    {one.seconds:5.1f} s  {goal if one.action else f'{one.name} holds initially'}"
+        if applied := ", ".join(f"{name or 'itself'} {n:,}" for name, n in one.applied.items()):
+            yield from _wrapped(f"quantifier instantiations: {applied}", 13)
+        count = plural(one.given, "hypothesis", "hypotheses")
+        core = f"unsat core, {len(one.needed)} of {count}: {', '.join(one.needed)}"
+        yield from _wrapped(core if one.needed else "not proved again within the time limit", 13)
+    if profile.advice:
+        yield "  suggestions"
+        yield from (line for advice in profile.advice for line in _wrapped(advice, 4))
+
+
+def _wrapped(text: str, margin: int) -> list[str]:
+    first, rest = " " * margin, " " * (margin + 2)
+    return wrap(text, 100, initial_indent=first, subsequent_indent=rest, break_on_hyphens=False)
