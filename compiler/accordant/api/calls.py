@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     from accordant.document.common import Document
 
 Callback: TypeAlias = Callable[[Progress], object]
-_Input, _Settings = TypeVar("_Input"), TypeVar("_Settings")
+_Input = TypeVar("_Input")
+_Settings = TypeVar("_Settings")
 
 _LOCK = threading.RLock()
 

@@ -114,7 +114,8 @@ def part_of(result: Result) -> Part:
 
     spec, steps = result._extras.spec, result._extras.steps
     tone: Tone = "good" if result.ok else "bad" if result.exit_code == 1 else "open"
-    return part(result._document, tone, spec and Spec(spec.path, spec.text), steps and steps())
+    shown = None if spec is None else Spec(spec.path, spec.text)
+    return part(result._document, tone, shown, None if steps is None else steps())
 
 
 def outcomes_of(result: Result) -> list[Outcome]:

@@ -21,7 +21,7 @@ from accordant.frontend import Compiled, compile_file, compile_source
 from accordant.model.system import Ticked
 from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scope
 from accordant.modelcheck.scenarios.search import decide
-from accordant.pipeline.explore import instance_sizes
+from accordant.pipeline.sizes import instance_sizes
 from accordant.pipeline.spec_file import replace_text
 from accordant.report.text.plurals import plural
 from accordant.verdict import Reachable

@@ -109,7 +109,10 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
         if options.data is None:
             with suppress(OSError):  # it has data, mostly
                 directory.rmdir()
-    document, spec = described(check), compiled and Spec(compiled.source.path, compiled.source.text)
+    document, spec = (
+        described(check),
+        Spec(compiled.source.path, compiled.source.text) if compiled else None,
+    )
     page.end(partial(render.part, document, "open", spec, execution))
     if options.publisher.wanted:
         options.publisher.add(render.outcomes(document))
@@ -253,4 +256,4 @@ def _check_trace(
     check = trace_check(compiled, module, result.trace, traces, seconds, properties=result.random)
     if not options.json:
         print(render.text(check), end="")
-    return check, seen and recorded_execution(compiled, result.trace, seen, judge)
+    return check, recorded_execution(compiled, result.trace, seen, judge) if seen else None

@@ -34,7 +34,8 @@ def history(model: Model, claim: Linearizability, trace: Trace) -> list[Operatio
         for call in record.calls
     ]
     for stray in record.strays:
-        node, invoked = naming(Sort(stray.role), stray.node), stray.call and stray.call.invoked
+        node = naming(Sort(stray.role), stray.node)
+        invoked = None if stray.call is None else stray.call.invoked
         calls.append(Operation(node, None, invoked, output(stray.output), stray.time))
     return calls
 

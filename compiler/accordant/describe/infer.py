@@ -9,6 +9,7 @@ from accordant.describe.verify import verification
 from accordant.document.proofs import Inference, Lemma
 from accordant.frontend import Compiled
 from accordant.inference.declaration import claims, text_of
+from accordant.report.text.infer import notes
 from accordant.verdict import Report
 
 if TYPE_CHECKING:
@@ -17,15 +18,7 @@ if TYPE_CHECKING:
 
 def inference(one: Compiled, found: Found, failed: Report | None) -> Inference:
     """Return the document. `failed` is the report on the spec with lemmas that do not suffice."""
-    attempt, state = None if failed is None else verification(failed, one.source.path), None
-    if found.open is not None:
-        from accordant.describe.executions import counterexample_text
-
-        state = (
-            f"A step from this state violates {found.broken}:\n"
-            f"{counterexample_text(one.model, found.open)}\n"
-            "Is this state reachable? If not, add an invariant that excludes it."
-        )
+    attempt = None if failed is None else verification(failed, one.source.path)
     return Inference(
         **spec_header(one, "proved" if found.complete else "unknown"),
         complete=found.complete,
@@ -34,7 +27,25 @@ def inference(one: Compiled, found: Found, failed: Report | None) -> Inference:
         text=text_of(found.invariants) if found.invariants else "",
         proved=list(found.proved),
         reason=found.reason or None,
-        state=state,
+        state=_state(one, found),
         failure=None if attempt is None else attempt.failure,
         attempt=attempt,
+    )
+
+
+def unfinished_notes(one: Compiled, found: Found) -> tuple[str, ...]:
+    """Return, in lines, what a search that did not complete a proof has found."""
+    declarations = text_of(found.invariants) if found.invariants else ""
+    return tuple(notes(found.reason, declarations, _state(one, found)))
+
+
+def _state(one: Compiled, found: Found) -> str | None:
+    if found.open is None:
+        return None
+    from accordant.describe.executions import counterexample_text
+
+    return (
+        f"A step from this state violates {found.broken}:\n"
+        f"{counterexample_text(one.model, found.open)}\n"
+        "Is this state reachable? If not, add an invariant that excludes it."
     )

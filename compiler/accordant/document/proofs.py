@@ -470,7 +470,8 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
         """Yield the verdicts on the spec's own claims, in the order of the report."""
         yield from self.facts
         yield from (one for one in self.properties if one.name not in self.inferred)
-        yield from (*self.linearizabilities, *self.liveness, *self.scenarios)
+        yield from (*self.linearizabilities, *self.liveness)
+        yield from self.scenarios
 
 
 class Lemma(Record, frozen=True):

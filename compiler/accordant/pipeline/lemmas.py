@@ -18,6 +18,7 @@ from msgspec import structs
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, time_left, unless
+from accordant.describe.infer import unfinished_notes
 from accordant.diagnostics import Source, SpecError
 from accordant.finite.successors import apply
 from accordant.frontend import Compiled, compile_source
@@ -31,7 +32,6 @@ from accordant.modelcheck.needs import counterexample_sizes
 from accordant.pipeline.claims import Progress, VerifyOptions, verify
 from accordant.prove.linearizable import Tell, with_objects
 from accordant.prove.unfinished import report_in_time
-from accordant.report.text.infer import notes
 from accordant.verdict import (
     Counterexample,
     FactResult,
@@ -267,7 +267,7 @@ def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: 
 def unfinished(one: Compiled, found: Found, attempt: Report) -> Inferred:
     """Return what is reported of a search that did not complete the proof."""
     return Inferred(
-        notes=tuple(notes(found.reason, text_of(found.invariants) if found.invariants else "")),
+        notes=unfinished_notes(one, replace(found, open=None)),
         reason=found.reason or "the prover gave up",
         attempt=attempt,
         lemmas=tuple((d.name, d.text) for d in found.invariants),

@@ -254,25 +254,28 @@ class ModelBasedTest:
             steps=report.steps,
             claims=common.claims(self._model),
             safety_only=not self._invariants,
-            listing=failure and listing(module, failure.schedule),
+            listing=None if failure is None else listing(module, failure.schedule),
             played=dict(report.players),
             runs=report.runs,
             seeds=report.seeds,
             seconds=time.perf_counter() - self._started,
             executions=report.executions,
             executions_not_run=report.unavailable,
-            directed=directed
-            and runs.Directed(len(directed.schedules), directed.mutants, directed.exposed),
+            directed=None
+            if directed is None
+            else runs.Directed(len(directed.schedules), directed.mutants, directed.exposed),
             handled=dict(report.handled),
             branches=report.branches,
             unreached=[runs.Branch(one.handler, one.line, one.text) for one in report.unreached],
             unobserved_timeouts=dict(report.unobserved),
             unchecked=dict(report.unchecked),
             retry=retry(report.plan) if report.unchecked and report.plan else None,
-            violation=violation and violation_of(violation, report.seed, report.origin),
+            violation=None
+            if violation is None
+            else violation_of(violation, report.seed, report.origin),
             flaky=report.flaky,
             shrunk=report.shrunk,
-            replayed=report.replayed and listing(module, report.replayed.schedule),
+            replayed=None if report.replayed is None else listing(module, report.replayed.schedule),
             skipped=0 if report.replayed is None else report.replayed.skipped,
             schedule=None if failure is None else encoded(module, failure.schedule),
             saved=None if report.saved is None else str(report.saved),

@@ -44,7 +44,7 @@ def run_schedule(
     shown = schedule if first is None else schedule.with_steps(schedule.steps[: first.step])
     steps = partial(run_again, model, module, shown, "The schedule", first)
     objects = {"violation": first, "schedule": schedule}
-    call.report(document, Extras(one and one.source, steps=steps, objects=objects))
+    call.report(document, Extras(one.source if one else None, steps=steps, objects=objects))
     return document
 
 

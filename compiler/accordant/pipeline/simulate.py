@@ -122,7 +122,7 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
     document = simulation(code, path, plan, result, status, broken, unchecked, saved, named)
     objects = {"violation": violation, "seed": seed, "schedule": shrunk}
     steps = partial(_steps, code, plan, broken)
-    call.report(document, Extras(one and one.source, steps=steps, objects=objects))
+    call.report(document, Extras(one.source if one else None, steps=steps, objects=objects))
     return document
 
 

@@ -17,6 +17,7 @@ from typing import TypeAlias
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
+from accordant.describe.infer import unfinished_notes
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Linearizability, Model, Requested
@@ -31,7 +32,6 @@ from accordant.prove.houdini import Filtered, Houdini
 from accordant.prove.options import VerifyOptions
 from accordant.prove.unfinished import Progress
 from accordant.prove.vacuity import Evidence, findings
-from accordant.report.text.infer import notes
 from accordant.report.text.plurals import plural
 from accordant.upgrade import Composed, Lemma
 from accordant.upgrade.losses import exact, forgetting, lossy, needed, observed
@@ -296,7 +296,7 @@ class _Proof:
         if found.complete and not self._filter(lemmas, lost, found.invariants).failed:
             inferred.keep(self._composed.model, found.invariants, self._options.cache)
             return found.invariants
-        self._notes += notes(one, replace(found, invariants=()))
+        self._notes += unfinished_notes(one, replace(found, invariants=()))
         return None
 
     def _proved(self, how: str) -> Attempt:
