@@ -47,7 +47,7 @@ def test_it_ends_when_nobody_needs_it_any_more() -> None:
 
 
 def test_an_execution_ends_the_search_for_invariants(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(found, "_GLANCE", 0.0)
+    monkeypatch.setattr(found, "_FIRST_SEARCH", 0.0)
     monkeypatch.setattr(found, "_LEAST", 0.0)
     one = compile_spec(SPEC)
     plain = replace(one, model=one.model.without_scenarios)

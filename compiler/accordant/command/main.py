@@ -48,11 +48,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
         sys.stdout.flush()
         return code
     except BrokenPipeError:
-        # Whoever read the output has gone; there is nobody left to tell.
+        # Whoever read the output has gone; there is nobody left to report to.
         _discard_output()
         return PIPE_CLOSED
     except OSError as error:
-        # A command tells of its own files; what is left is a full disk, or no more processes.
+        # A command reports on its own files; what is left is a full disk, or no more processes.
         if os.environ.get("ACCORDANT_DEBUG"):
             raise
         _discard_output()

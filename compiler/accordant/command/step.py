@@ -202,7 +202,7 @@ class _Session:
             print(f"  {property_.kind:<9} {property_.name:<42} {word}")
 
     def _state(self) -> None:
-        told = self.painter.told(self.painter.picture(self.path.trace.states[-1]))
+        told = self.painter.lines(self.painter.picture(self.path.trace.states[-1]))
         print("\n".join(f"  {line}" for line in told or ["as in the initial state"]))
 
     def _path(self) -> None:

@@ -76,7 +76,7 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
     plan = _plan(module, options)
     directory = options.data or Path(mkdtemp(prefix="accordant-torture-"))
     try:
-        # Keys are written anew in each run, and what an earlier one left in them would seem wrong.
+        # Keys are written again in each run, and what an earlier one left in them would seem wrong.
         if Layout(directory).config.exists() or (directory / "traces").exists():
             raise UsageError(
                 f"{directory} has data or traces of an earlier run; choose another directory"

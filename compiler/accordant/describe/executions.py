@@ -171,13 +171,13 @@ def counterexample_text(model: Model, found: Counterexample) -> str:
     """Return a counterexample as text: the elements, before, the step, and what it changed."""
     painter = Painter(model, found.before)
     before = painter.picture(found.before)
-    told = painter.told(before)
+    state = painter.lines(before)
     title = "before" if found.step is not None else "initial state"
     parameters = integer_parameters(model, found.before)
     lines = ["where", *_indented(_instance(painter, found.before, parameters))]
     if found.step is None:
-        told = [f"{place} = {value}" for place, value in before.places.items()]
-    lines += [title, *_indented(told or ["(as in the initial state)"])]
+        state = [f"{place} = {value}" for place, value in before.places.items()]
+    lines += [title, *_indented(state or ["(as in the initial state)"])]
     if found.step is not None:
         lines += ["step", *_indented([str(describe_step(painter, found.step))])]
     if found.after is not None:

@@ -2,7 +2,7 @@
 
 A structure is read through the layouts into *places* (`a1.promised`, `c1.decision[t0]`,
 `p1.promises`) with their values as text, and into *records*: the messages, requests and
-outputs of the past. What is as it was initially is not told.
+outputs of the past. What is as it was initially is not shown.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ class Painter:
             tuple(self._pending(structure)),
         )
 
-    def told(self, picture: Picture) -> list[str]:
+    def lines(self, picture: Picture) -> list[str]:
         """Return the lines of a state that differ from the initial one."""
         lines = [str(change) for change in changes(self.initial, picture)]
         clocks = (f"{p} = {v}" for p, v in self.clocks.items() if picture.places[p] == v)
@@ -139,7 +139,7 @@ class Painter:
             match declaration:
                 case EnumSort() | SetSort() | IntegerSort() | ListSort() | MapSort():
                     continue  # their values describe themselves
-                case QuorumSort() if declaration.met is not None:  # it is told by the parameters
+                case QuorumSort() if declaration.met is not None:  # it is shown by the parameters
                     continue
                 case OrderedSort():
                     text = " < ".join(names)
@@ -249,7 +249,7 @@ class Painter:
                 values = ", ".join(self._value(part, prefix, structure) for part in parts)
                 return f"{record or ''}({values})"
             case StoredMap():
-                raise AssertionError("a map inside a value that is told whole")
+                raise AssertionError("a map inside a value that is shown whole")
         assert_never(stored)
 
     def _below(self, symbol: Symbol, prefix: Row, structure: Structure) -> list[Row]:

@@ -1,6 +1,6 @@
 """What generated code does in a run, written down for a page.
 
-An observer of replays and of recorded runs. Variables are told as the code has them, a map by its
+An observer of replays and of recorded runs. Variables are shown as the code has them, a map by its
 entries, so that a change is no larger than it was.
 """
 
@@ -33,7 +33,7 @@ from accordant.conformance import Monitor
 from accordant.report.html.document import ABSENT, Change, Execution, Kind, Lines, Step, Tone
 
 _LONGEST: Final = 240
-"""Letters of a value that are told."""
+"""Characters of a value that are shown."""
 
 
 class StepLog(Observer):
@@ -74,7 +74,7 @@ class StepLog(Observer):
         """Write a step down, if it is one of those."""
         self._code[step.node] = code
         if self._since <= self._index < self._since + self._most:
-            self.steps.append(self._told(step, code, effects))
+            self.steps.append(self._described(step, code, effects))
         self._index += 1
         return False
 
@@ -101,7 +101,7 @@ class StepLog(Observer):
 
     # --- a step ------------------------------------------------------------------------------
 
-    def _told(self, step: Taken, code: Role, effects: Effects | None) -> Step:
+    def _described(self, step: Taken, code: Role, effects: Effects | None) -> Step:
         number = len(self.steps)
         sender: NodeId | None = None
         sent: int | None = None

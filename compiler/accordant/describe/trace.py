@@ -153,7 +153,7 @@ def recorded_execution(
 def _interleaved(one: Compiled, execution: Execution) -> Execution:
     """Return an execution in which nodes take turns, if the spec assumes nothing of the order.
 
-    The check lets each node go on for as long as it can.
+    The check lets each node continue for as long as it can.
     """
     if one.model.assumed:
         return execution

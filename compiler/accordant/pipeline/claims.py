@@ -1,14 +1,13 @@
-"""Verification: everything that is claimed of one model, and the verdict on each claim.
+"""The verdict on each claim of one model.
 
-The order is: quorum facts; then the obligations, from the cache or by the solver; then, for
-each obligation that is open, a small counterexample, and only where there is none more effort
-by the solver; then the question whether what fails can really happen, by a search from the
-initial state; and last what would make a proof hollow.
+The order is: quorum facts; the obligations, from the cache or by the solver; for each open one a
+small counterexample to induction, and only where there is none more effort by the solver; a search
+from the initial state for a real violation; and last the vacuity checks.
 
-Facts that are not proved are not used. A property is called proved if its obligations are, and
-those of every property they lean on: the unsat cores say which. The properties that are left
-when all others, and what leans on them, are taken away are inductive by themselves. Since a
-solver may use what it has no need of, what leans on others is first proved again without them.
+Facts that are not proved are not used. A property is proved if its obligations are, and those of
+every property that they depend on, as the unsat cores say. The properties that remain when all
+others and their dependents are removed are inductive by themselves. A core need not be minimal, so
+a proof that depends on an unproved claim is first tried again without it.
 """
 
 from __future__ import annotations
@@ -73,44 +72,43 @@ _POSSIBLE_SHARE = 2.0
 
 _BESIDE_SECONDS = 1.5
 """Once one claim is refuted the others that fail are looked at for so long in all: there is
-something to mend, and what is not proved without it may be proved after. So those that only lean on
-what fails get no time of their own."""
+a bug to fix, after which they may be proved. Mere dependents of a failed claim get no time."""
 
 _FIRST_LOOK = 2.0
-"""Seconds for a counterexample to what is not proved at a glance, before the solver gets more time.
+"""Seconds for a counterexample to what the first attempt leaves open, before the solver gets more.
 Where one is not found the others wait until after that, since there may be proofs."""
 
 _LONGER, _AFTER_FAILURE = 6, 30.0
 """The smallest of many hard obligations gets so many times as long for a counterexample. Once one
 has any, the proof has failed, and the others share so many seconds."""
 
-_LEANING_SHARE = 0.2
+_REPROOF_SHARE = 0.2
 """Of the time that is left, so much may go into proofs that do without what is not proved: where
-nearly all leans on it there is little to win, and executions are still to be looked for."""
+nearly all depends on it there is little to win, and the search for executions needs time."""
 
 
 def verify(
     model: Model,
     options: VerifyOptions | None = None,
     progress: Progress = lambda done, total, text: None,
-    tell: Callable[[Result], None] = lambda result: None,
+    on_verdict: Callable[[Result], None] = lambda result: None,
 ) -> Report:
     """Return the verdict on everything that `model` claims.
 
-    `tell` is called with each verdict as soon as it is known, in the order of the report.
+    `on_verdict` is called with each verdict as soon as it is known, in the order of the report.
     Raises `ReplayError` if a solver's refutation does not hold in the evaluator, which is an
     error of this program.
     """
     chosen = options or VerifyOptions()
     if model.linearizabilities and chosen.objects:
-        return with_objects(model, chosen, progress, tell, verify)
+        return with_objects(model, chosen, progress, on_verdict, verify)
     chosen = replace(chosen, timeout=min(chosen.timeout, time_left()))
     answered: dict[tuple[str, str, str | None], ObligationResult] = {}
 
-    def work(progress: Progress, tell: Callable[[Result], None]) -> Report:
-        return _Verification(model, chosen, progress, tell, answered).report()
+    def work(progress: Progress, on_verdict: Callable[[Result], None]) -> Report:
+        return _Verification(model, chosen, progress, on_verdict, answered).report()
 
-    report = report_in_time(model, chosen.timeout, chosen.only, progress, tell, work)
+    report = report_in_time(model, chosen.timeout, chosen.only, progress, on_verdict, work)
     return structs.replace(report, obligations=report.obligations or tuple(answered.values()))
 
 
@@ -120,7 +118,7 @@ class _Verification:
         model: Model,
         options: VerifyOptions,
         progress: Progress,
-        tell: Callable[[Result], None],
+        on_verdict: Callable[[Result], None],
         answered: dict[tuple[str, str, str | None], ObligationResult],
     ) -> None:
         """`answered` follows the verdicts on obligations, in case a phase overruns the limit."""
@@ -128,7 +126,7 @@ class _Verification:
         self.answered = answered
         self.options = options
         self.progress = progress
-        self.tell = tell
+        self.on_verdict = on_verdict
         self.start = time.monotonic()
         progress(0, 1, "facts about quorums")
         self.facts = prove_facts(model, options.cache)
@@ -183,27 +181,27 @@ class _Verification:
 
     @property
     def patience(self) -> float:
-        """The seconds that are left for obligations that are not proved at a glance."""
+        """The seconds that are left for obligations that the first attempt leaves open."""
         return min(self.left, self.failed_at + _AFTER_FAILURE - time.monotonic())
 
     def report(self) -> Report:
         """Decide everything."""
-        facts = tuple(fact for fact in self.facts if self._told(fact))
+        facts = tuple(fact for fact in self.facts if self._is_reported(fact))
         for fact in facts:
-            self.tell(fact)
+            self.on_verdict(fact)
         answers, results = self._answers()
         results = [
             structs.replace(result, uses=answer.leans_on, corollary=answer.corollary)
             for answer, result in zip(answers, results, strict=True)
         ]
-        leaning = dependencies(answers)
-        covered = self._covered(leaning)
+        depends = dependencies(answers)
+        covered = self._covered(depends)
         named = [covered is None or self._selected(r, covered) for r in results]
         answers = [answer for answer, kept in zip(answers, named, strict=True) if kept]
         results = [result for result, kept in zip(results, named, strict=True) if kept]
         self.answered.clear()
         self.answered.update(zip((_key(answer.task) for answer in answers), results, strict=True))
-        properties = self._properties(leaning, results, covered)
+        properties = self._properties(depends, results, covered)
         findings = self._findings(results, covered)
         proved = all(isinstance(result.verdict, Proved) for result in results)
         instances = self.options.instances and (self.options.search or proved)
@@ -211,7 +209,7 @@ class _Verification:
         eventualities = tuple(self._eventualities()) if instances else ()
         scenarios = self.scenarios if instances else ()
         for result in scenarios:
-            self.tell(result)
+            self.on_verdict(result)
         proved_ones = {result.property.name for result in properties if result.status == "proved"}
         for result in scenarios:
             expectation = result.scenario.expectation
@@ -240,7 +238,7 @@ class _Verification:
     def _findings(
         self, results: Sequence[ObligationResult], covered: Set[str] | None
     ) -> tuple[Finding, ...]:
-        """Return what would make the proof hollow."""
+        """Return the findings on vacuity."""
         proved = all(isinstance(result.verdict, Proved) for result in results)
         if contradictory(self.model):
             return (_no_numbers(self.model),)
@@ -269,8 +267,8 @@ class _Verification:
         message = f"{self.model.name} has no claims to check"
         return (*findings, Finding("note", "nothing_claimed", self.model.name, message, None))
 
-    def _told(self, fact: FactResult) -> bool:
-        """Whether a fact is in the report. All proofs lean on what is claimed of each quorum."""
+    def _is_reported(self, fact: FactResult) -> bool:
+        """Whether a fact is in the report. All proofs depend on what is claimed of each quorum."""
         if not self.options.only:
             return True
         if fact.kind == "fact":
@@ -280,7 +278,7 @@ class _Verification:
     # --- what is selected ---------------------------------------------------------------------
 
     def _answers(self) -> tuple[list[Answer], list[ObligationResult]]:
-        """Prove what is selected, and all that the proofs of selected properties lean on."""
+        """Prove what is selected, and all that the proofs of selected properties depend on."""
         answers: list[Answer] = []
         results: list[ObligationResult] = []
         while True:
@@ -299,7 +297,7 @@ class _Verification:
             results += self._results(found)
             answers += found
             self._show_without_lemmas(answers, results)
-            self._lean_on_less(answers, results)
+            self._without_unproved(answers, results)
 
     def _glance(self, tasks: Sequence[Task]) -> list[Answer]:
         """Return the first answers. Histories call for corollaries, and for hints."""
@@ -323,15 +321,15 @@ class _Verification:
             action is not None and action.name in self.options.only
         )
 
-    def _covered(self, leaning: Mapping[str, Set[str]]) -> set[str] | None:
-        """Return the names of what was selected and of all that it leans on; None: everything."""
+    def _covered(self, depends: Mapping[str, Set[str]]) -> set[str] | None:
+        """Return the names of what was selected and of all that it depends on; None: everything."""
         if not self.options.only:
             return None
         actions = {action.name for action in self.model.actions}
-        return closure(set(self.options.only) - actions, leaning)
+        return closure(set(self.options.only) - actions, depends)
 
     def _given(self, answers: Sequence[Answer], covered: Set[str]) -> tuple[str, ...]:
-        """Return the properties that proofs lean on and that were not looked at."""
+        """Return the properties that proofs depend on and that were not looked at."""
         used = frozenset[str]().union(*(answer.leans_on for answer in answers)) - covered
         return tuple(p.name for p in self._claims() if p.name in used)
 
@@ -378,7 +376,7 @@ class _Verification:
     def _results(self, answers: list[Answer]) -> list[ObligationResult]:
         """Return the verdict on each obligation; `answers` is brought up to date in place.
 
-        What is not proved at a glance is mostly false, and a small state shows that sooner than the
+        What the first attempt leaves open is mostly false. A small state shows that sooner than the
         solver gives up. So there is a look for one before each greater effort. In a large spec the
         first look is too short; the smallest goal then goes through both before the others do.
         """
@@ -428,7 +426,7 @@ class _Verification:
                 return
 
     def _try(self, answers: list[Answer], found: _Found, effort: Effort, among: list[int]) -> None:
-        """Have the solver go on with what is not settled; bring `answers` up to date in place."""
+        """Have the solver continue with what is not settled; update `answers` in place."""
         hard = sorted(
             i for i in among if not (i in found or isinstance(answers[i].outcome, Proved))
         )
@@ -439,30 +437,30 @@ class _Verification:
                 answers[i] = answer
 
     def _show_without_lemmas(self, answers: list[Answer], results: list[ObligationResult]) -> None:
-        """Show anew what leans on an assertion that is not proved; bring both up to date."""
+        """Prove again what depends on an unproved assertion; update both lists."""
         failed = {
             result.obligation.name
             for result in results
             if result.obligation.kind == "assertion" and not isinstance(result.verdict, Proved)
         }
         again = [i for i, answer in enumerate(answers) if failed.intersection(answer.task.given)]
-        if not again or self.patience <= 0:  # they stay unproved, as they lean on the assertion
+        if not again or self.patience <= 0:  # they stay unproved
             return
         tasks = tuple(self.without_lemmas[_key(answers[i].task)] for i in again)
         found = self._solve(replace(self.work, tasks=tasks))
         for i, answer, result in zip(again, found, self._results(found), strict=True):
             answers[i], results[i] = answer, result
 
-    def _lean_on_less(self, answers: list[Answer], results: Sequence[ObligationResult]) -> None:
-        """Prove anew, without what is not proved, what leans on that; bring `answers` up to date.
+    def _without_unproved(self, answers: list[Answer], results: Sequence[ObligationResult]) -> None:
+        """Prove the dependents of unproved claims again without these; update `answers`.
 
-        What can't be proved so is itself left out from then on, until all that is left leans on
+        What can't be proved so is itself left out from then on, until all that is left depends on
         nothing else: the largest set that is inductive by itself, as far as the solver can tell
         (Cormac Flanagan and K. Rustan M. Leino, Houdini, an Annotation Assistant for ESC/Java,
-        2001). An answer that is not replaced still says what it leans on.
+        2001). An answer that is not replaced still says what it depends on.
         """
         out = _unproved(results)
-        until = self.left - min(_LEANING_SHARE * self.left, 2 * _AFTER_FAILURE)
+        until = self.left - min(_REPROOF_SHARE * self.left, 2 * _AFTER_FAILURE)
         while self.left > until:
             again = [
                 i
@@ -538,7 +536,7 @@ class _Verification:
 
     def _properties(
         self,
-        leaning: Mapping[str, Set[str]],
+        depends: Mapping[str, Set[str]],
         results: Sequence[ObligationResult],
         covered: Set[str] | None,
     ) -> tuple[PropertyResult, ...]:
@@ -548,7 +546,7 @@ class _Verification:
         order = [*(f.name for f in self.model.facts), *(claim.name for claim in self._claims())]
         found: list[PropertyResult] = []
         claims = [p for p in self._claims() if covered is None or p.name in covered]
-        reached = {claim.name: closure({claim.name}, leaning) for claim in claims}
+        reached = {claim.name: closure({claim.name}, depends) for claim in claims}
         asked = [
             claim.name
             for claim in claims
@@ -577,10 +575,10 @@ class _Verification:
                     execution,
                     fails=name in failing,
                 )
-            used_first = leaning.get(name, frozenset()) - {name}
+            used_first = depends.get(name, frozenset()) - {name}
             result = structs.replace(result, leans_on=tuple(n for n in order if n in used_first))
             found.append(result)
-            self.tell(result)
+            self.on_verdict(result)
         return tuple(found)
 
     def _possibilities(self) -> Iterator[PossibilityResult]:
@@ -596,7 +594,7 @@ class _Verification:
             result = decide(self.model, possibility, seconds, self.options.cache, *limits)
             confirmed(self.model, result.verdict)
             confirmed(self.model, result.with_loss)
-            self.tell(result)
+            self.on_verdict(result)
             yield result
 
     def _eventualities(self) -> Iterator[EventualityResult]:
@@ -611,7 +609,7 @@ class _Verification:
             limits = self.options.liveness_states, dict(self.options.sizes)
             result = decide(self.model, eventuality, seconds, self.options.cache, *limits)
             confirmed(self.model, result.verdict)
-            self.tell(result)
+            self.on_verdict(result)
             yield result
 
     @cached_property
@@ -637,7 +635,7 @@ class _Verification:
             return self._led_to[property_.name]
         self.progress(0, 1, f"searching for a counterexample to {property_.name}")
         # What the user wants and a step breaks is worth more time than what the induction
-        # needs, and than what is only left unproved since it leans on something else.
+        # needs, and than what is only left unproved since it depends on something else.
         share = 1.0 if fails and property_.kind != "invariant" else 0.25
         seconds = min(self.options.search_seconds * share, self.options.glance, self.left)
         if not refuted:

@@ -64,10 +64,10 @@ INFER_SECONDS = 240.0
 _RESERVE = 0.1
 """The share of the time limit that is kept for checking what the searches have found."""
 
-_APART = 100_000
-"""How far the seeds of attempts at inference are from each other; those of rivals lie between."""
+_SEED_STEP = 100_000
+"""The distance between the seeds of attempts; those of the portfolio's workers lie between."""
 
-_GLANCE = 2.0
+_FIRST_SEARCH = 2.0
 """Seconds for which executions are looked for before invariants are, for all properties."""
 
 _LEAST = 1.0
@@ -157,7 +157,7 @@ def verify_with_found(
     options: VerifyOptions,
     progress: Progress,
     seconds: float,
-    tell: Callable[[Result], None] = lambda result: None,
+    on_verdict: Callable[[Result], None] = lambda result: None,
 ) -> Report:
     """Verify a spec; where its own invariants do not suffice, with those that are found.
 
@@ -168,16 +168,20 @@ def verify_with_found(
     """
     if one.model.linearizabilities and options.objects:
 
-        def rest(model: Model, inner: VerifyOptions, progress: Progress, tell: Tell) -> Report:
-            return verify_with_found(replace(one, model=model), inner, progress, seconds, tell)
+        def rest(
+            model: Model, inner: VerifyOptions, progress: Progress, on_verdict: Tell
+        ) -> Report:
+            return verify_with_found(
+                replace(one, model=model), inner, progress, seconds, on_verdict
+            )
 
-        return with_objects(one.model, options, progress, tell, rest)
+        return with_objects(one.model, options, progress, on_verdict, rest)
     start, options = time.monotonic(), replace(options, advisor=_advice)
 
-    def work(progress: Progress, tell: Callable[[Result], None]) -> Report:
-        return _verify_with_found(one, options, progress, seconds, tell)
+    def work(progress: Progress, on_verdict: Callable[[Result], None]) -> Report:
+        return _verify_with_found(one, options, progress, seconds, on_verdict)
 
-    report = report_in_time(one.model, options.timeout, options.only, progress, tell, work)
+    report = report_in_time(one.model, options.timeout, options.only, progress, on_verdict, work)
     return structs.replace(report, seconds=time.monotonic() - start)
 
 
@@ -194,20 +198,20 @@ def _verify_with_found(
     options: VerifyOptions,
     progress: Progress,
     seconds: float,
-    tell: Callable[[Result], None],
+    on_verdict: Callable[[Result], None],
 ) -> Report:
     wanted = sum(p.kind == "safety" for p in one.model.properties)
     if options.only or not (wanted or any(action.assertions for action in one.model.actions)):
-        return verify(one.model, options, progress, tell)
+        return verify(one.model, options, progress, on_verdict)
     known = remembered(one, options.cache) if seconds >= _LEAST else ()
     if known:
         report = _verify_with(one, known, options, progress)
         if _is_proved(report):
-            return _told(report, tell)
-    waiting = _Waiting(tell)
+            return _report_rest(report, on_verdict)
+    waiting = _Waiting(on_verdict)
     quick = options
     if seconds >= _LEAST:
-        quick = replace(options, glance=max(_LEAST, _GLANCE / max(1, wanted)))
+        quick = replace(options, glance=max(_LEAST, _FIRST_SEARCH / max(1, wanted)))
     report = verify(one.model, quick, progress, waiting)
     inferred = Inferred()
     usable = time_left() - min(_RESERVE * options.timeout, time_left() / 2)
@@ -225,7 +229,7 @@ def _verify_with_found(
                 complete = _verify_with(one, found.invariants, options, progress)
                 if _is_proved(complete):
                     keep(one.model, found.invariants, options.cache)
-                    return _told(complete, tell, waiting.told)
+                    return _report_rest(complete, on_verdict, waiting.reported)
             if found is not None:
                 report = _with_some_proved(one, found, report, options, progress)
                 inferred = report.inferred
@@ -233,7 +237,7 @@ def _verify_with_found(
                 search.wait(until.remaining)
             report = _with_answers(report, search.answers)
         inferred = Inferred() if report.status == "refuted" else inferred
-    return _told(structs.replace(report, inferred=inferred), tell, waiting.told)
+    return _report_rest(structs.replace(report, inferred=inferred), on_verdict, waiting.reported)
 
 
 def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: Progress) -> Report:
@@ -277,7 +281,7 @@ def unfinished(one: Compiled, found: Found, attempt: Report) -> Inferred:
 def _with_some_proved(
     one: Compiled, found: Found, report: Report, options: VerifyOptions, progress: Progress
 ) -> Report:
-    """Return a report in which is decided what the found invariants suffice for, if not for all."""
+    """Return the report with the claims proved for which the inferred invariants suffice."""
     if not found.invariants:
         return structs.replace(report, inferred=unfinished(one, found, report))
     open_ = [r.property.name for r in report.properties if r.status == "unknown"]
@@ -353,7 +357,7 @@ def _attempts(
         if search.has_ended or deadline.remaining < first:
             break
         # The cache would make it start from the lemmas that have led nowhere.
-        options = replace(options, seed=options.seed + _APART, cache=None)
+        options = replace(options, seed=options.seed + _SEED_STEP, cache=None)
         found = find_beside(one, options, search, progress, deadline.remaining)
         if found is None or found.complete or len(found.proved) > len(best.proved):
             best = found
@@ -368,9 +372,9 @@ def find_beside(
     one: Compiled, options: VerifyOptions, search: Beside, progress: Progress, seconds: float
 ) -> Found | None:
     """Infer invariants; return None as soon as `search` has a counterexample."""
-    told = _until_found(search, progress)  # for where inference cannot be interrupted
+    checked = _until_found(search, progress)  # for where inference cannot be interrupted
     try:
-        return unless(search.found, lambda: _find(one, options, told, seconds))
+        return unless(search.found, lambda: _find(one, options, checked, seconds))
     except _Refuted:
         return None
 
@@ -378,35 +382,37 @@ def find_beside(
 def _until_found(search: Beside, progress: Progress) -> Progress:
     """Return a progress that ends the work it is about when the search has found something."""
 
-    def told(done: int, total: int, text: str) -> None:
+    def checked(done: int, total: int, text: str) -> None:
         progress(done, total, text)
         if search.has_found:
             raise _Refuted
 
-    return told
+    return checked
 
 
 class _Waiting:
-    """Tells verdicts until one comes that invariants may still change."""
+    """Reports verdicts until one comes that invariants may still change."""
 
-    def __init__(self, tell: Callable[[Result], None]) -> None:
-        self._tell = tell
+    def __init__(self, on_verdict: Callable[[Result], None]) -> None:
+        self._on_verdict = on_verdict
         self._waits = False
-        self.told: set[object] = set()
+        self.reported: set[object] = set()
 
     def __call__(self, result: Result) -> None:
-        # With found invariants more is said of a safety property that is proved already.
+        # With inferred invariants more is said of a safety property that is proved already.
         self._waits |= isinstance(result, PropertyResult)
         if not self._waits:
-            self._tell(result)
-            self.told.add(_name(result))
+            self._on_verdict(result)
+            self.reported.add(_name(result))
 
 
-def _told(report: Report, tell: Callable[[Result], None], told: Collection[object] = ()) -> Report:
-    """Tell the verdicts that were not told yet; return the report."""
+def _report_rest(
+    report: Report, on_verdict: Callable[[Result], None], reported: Collection[object] = ()
+) -> Report:
+    """Report the verdicts that were not reported yet; return the report."""
     for result in report.results:
-        if _name(result) not in told:
-            tell(result)
+        if _name(result) not in reported:
+            on_verdict(result)
     return report
 
 
@@ -421,7 +427,7 @@ def _find(one: Compiled, options: VerifyOptions, progress: Progress, seconds: fl
 
     name = os.path.abspath(one.source.path)
     chosen = Options(seconds, options.seed, options.jobs, options.cache, name=name)
-    # One processor looks for executions; if there is no further one, a rival waits for it.
+    # One processor looks for executions; if there is no other, the portfolio waits for it.
     others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
     return find_with_rivals(one.model, chosen, others, lambda text: progress(0, 1, text), busy)
 

@@ -87,8 +87,8 @@ def for_traces(
     """
     if not (old or new.protocol.previous):
         return built, new  # the reader reports a version that is not known
-    lives = [life for file in files for life in incarnations(file)]
-    ran = {life.sha256 for life in lives}
+    runs = [run for file in files for run in incarnations(file)]
+    ran = {run.sha256 for run in runs}
     if ran <= _hashes(new):
         return built, new
     plan = upgrade_of(new, old, mode)
@@ -102,9 +102,9 @@ def for_traces(
     first, last = min(map(order.__getitem__, ran)), max(map(order.__getitem__, ran))
     if first == last:
         return load(_written(_text(known[first]))), known[first]
-    changes = [order[b.sha256] - order[a.sha256] for a, b in pairwise(lives) if a.path == b.path]
-    ended = max(life.end for life in lives if order[life.sha256] < last)
-    stopped = ended < min(life.start for life in lives if order[life.sha256] == last)
+    changes = [order[b.sha256] - order[a.sha256] for a, b in pairwise(runs) if a.path == b.path]
+    ended = max(run.end for run in runs if order[run.sha256] < last)
+    stopped = ended < min(run.start for run in runs if order[run.sha256] == last)
     entry = upgrades(built).get(spec_hash(known[last - 1].protocol))
     stopped = stopped and (properties if entry is None else entry.proved != "rolling")
     modes: tuple[Mode, ...] = ("stop", "rolling") if stopped else ("rolling", "stop")

@@ -1,8 +1,8 @@
-"""What seeds leave to chance, looked for in the model: a shorter way to what is broken, or any.
+"""Model checking after a simulation: for a shorter schedule, or a violation that seeds miss.
 
 Leaving steps out of a run ends where each of them is needed by the others; another execution may
 need fewer. And where no seed has broken anything, one may still be possible. So the states of such
-a cluster are visited, in the order of their distance. What is found counts once the code has taken
+a cluster are explored, in the order of their distance. What is found counts once the code has taken
 it.
 """
 

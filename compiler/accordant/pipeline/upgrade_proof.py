@@ -42,7 +42,7 @@ from accordant.verdict import FactProved, Induction, Obligation, Reachable, Unkn
 _Lost: TypeAlias = frozenset[Symbol]
 """The histories of messages that a full stop empties."""
 
-_GLANCE = 3.0
+_FIRST_SEARCH = 3.0
 """Seconds of search for a violation before the slower ways of proving."""
 
 _OBJECT_SHARE = 4.0
@@ -188,7 +188,7 @@ class _Proof:
 
     def _glance(self, model: Model) -> Reachable | None:
         self._progress(0, 1, "searching for a counterexample")
-        seconds = min(_GLANCE, self._options.search_seconds, time_left())
+        seconds = min(_FIRST_SEARCH, self._options.search_seconds, time_left())
         found = Search(model).find_violation(None, seconds)
         return found if isinstance(found, Reachable) else None
 

@@ -42,7 +42,7 @@ RULES: Mapping[str, str] = {
     "usage": "The input of a command is valid.",
     "interrupted": "A command runs to completion.",
 }
-"""What is judged, by the rule of an outcome; diagnostics are told by their codes."""
+"""What is judged, by the rule of an outcome; diagnostics go by their codes."""
 
 
 def document(

@@ -1,7 +1,7 @@
 """`--report FILE`: the page of a run, there from the beginning of it.
 
 The file is written before the work begins, and says that the run has not ended. So a place that
-cannot be written to is told at once, and whatever ends a run leaves a page that does not claim more
+is not writable is reported at once, and whatever ends a run leaves a page that claims no more
 than is known. What is found on the way is added now and then.
 """
 
@@ -105,14 +105,14 @@ def _check(path: Path) -> None:
             if begins and begins != BEGINNING:
                 raise UsageError(f"--report: refusing to overwrite {path}: it is not an HTML page")
     except OSError:
-        return  # it is told when the page is written
+        return  # it is reported when the page is written
 
 
 def _write(path: Path, text: str) -> None:
     """Write a file, so that who reads it meanwhile sees the old one or the new one."""
     data = text.encode("utf-8")
     if path.exists() and not path.is_file():
-        path.write_bytes(data)  # a pipe, or a mistake that is told
+        path.write_bytes(data)  # a pipe, or an error that is reported
         return
     path.parent.mkdir(parents=True, exist_ok=True)
     write_atomically(path, data)
