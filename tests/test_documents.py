@@ -21,7 +21,7 @@ RUNNABLE = {
 }
 CLAIMS = {
     "tests/test_documents.py": {
-        "docs/api.md": "python",
+        "docs/commands.md": "python",
         "docs/histories.md": "python",
         "docs/simulator.md": "python sh=1",
     },
