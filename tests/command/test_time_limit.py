@@ -86,11 +86,11 @@ def test_an_inner_limit_does_not_end_the_outer_work(monkeypatch):
 @pytest.mark.parametrize(
     ("phase", "safety"),
     [
-        ("prove.verify.prove_facts", "unknown"),
-        ("prove.verify.work_of", "unknown"),
-        ("prove.verify.solve", "unknown"),
-        ("api.inferred.remembered", "unknown"),
-        ("prove.verify.hollow", "proved"),
+        ("pipeline.claims.prove_facts", "unknown"),
+        ("pipeline.claims.work_of", "unknown"),
+        ("pipeline.claims.solve", "unknown"),
+        ("pipeline.lemmas.remembered", "unknown"),
+        ("pipeline.claims.hollow", "proved"),
         ("modelcheck.liveness.possible.decide", "proved"),
     ],
 )
