@@ -17,14 +17,19 @@ from tests.command.running import ONCE, ROOT, assert_current, run
 SCHEMA = ROOT / "docs/reports.schema.json"
 
 
+def assert_valid(data: Any) -> None:
+    """Check a document, or a list of them, against the committed schema and the types."""
+    jsonschema.Draft202012Validator(json.loads(SCHEMA.read_text("utf-8"))).validate(data)
+    for one in data if isinstance(data, list) else [data]:
+        assert (encode(decode(one)), one["schema_version"]) == (one, 1)
+
+
 def printed(*arguments: str) -> tuple[int, list[dict[str, Any]]]:
     """Return a command's exit code and its documents, which are checked against the schema."""
     result = run(*arguments, "--json")
     data = json.loads(result.out)
-    jsonschema.Draft202012Validator(json.loads(SCHEMA.read_text("utf-8"))).validate(data)
     documents = data if isinstance(data, list) else [data]
-    assert [encode(decode(one)) for one in documents] == documents
-    assert {one["schema_version"] for one in documents} == {1}
+    assert_valid(data)
     return result.code, documents
 
 

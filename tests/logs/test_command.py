@@ -14,6 +14,7 @@ import pytest
 
 from benchmarks.logs import ORDERS, orders
 from tests.command.running import run
+from tests.command.test_json import assert_valid
 from tests.formats.reading import sarif_results
 from tests.manual import block, blocks, session
 
@@ -82,6 +83,7 @@ def test_a_node_whose_file_is_cut_may_have_gone_on() -> None:
 
 def test_a_deviation_is_located_in_each_format() -> None:
     result = check("\nnoise\n" + lines([*EVENTS, *EVENTS[2:4]]), "--json", "--sarif", "a.sarif")
+    assert_valid(json.loads(result.out))
     assert (result.code, json.loads(result.out)["place"]["line"]) == (1, 18)
     assert len(sarif_results(Path("a.sarif").read_text())) == 1
     assert check(lines([*EVENTS, *EVENTS[2:4]]), "--report", "a.html").code == 1

@@ -14,6 +14,7 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.step import Crash
 
 from examples.two_phase_commit.participant import Participant
+from tests.command.test_json import assert_valid
 from tests.manual import blocks
 from tests.playing.wrapped import Wrapped
 
@@ -98,6 +99,7 @@ def test_a_bug_is_found_shrunk_and_replayed(code, complaint, length, tmp_path, c
     assert len(result.schedule.steps) <= length
     crashes = any(isinstance(step, Crash) for step in result.schedule.steps)
     assert crashes or code is not VotesBeforeSaving
+    assert_valid(result.data)
     assert main(shlex.split(result.data["replay"])[1:]) == 1
     assert result.violation.detail.splitlines()[0] in capsys.readouterr().out
     assert commit(Participant, replay=tmp_path / "failure.json").ok
