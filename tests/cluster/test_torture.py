@@ -8,9 +8,9 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from accordant.api.modules import module_of
 from accordant.conformance.trace import Conforms, Deviates
 from accordant.frontend import Compiled, compile_file
+from accordant.pipeline.modules import module_of
 from accordant.testing.torture import (
     Result,
     TortureOptions,

@@ -5,12 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from accordant.api.modules import module_of
-from accordant.api.schedules import schedule_of
 from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.model.term import Sort
-from accordant.prove.verify import VerifyOptions, verify
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.modules import module_of
+from accordant.pipeline.schedules import schedule_of
 from accordant.testing.campaign import Plan, run_campaign
 from accordant.verdict import Reachable
 from accordant_runtime.schedule import dumps, loads

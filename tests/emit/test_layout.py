@@ -11,7 +11,7 @@ from random import Random
 
 import pytest
 from accordant.emit import emit
-from accordant.report.text.rechecks import statement_in
+from accordant.report.text.independent_checks import statement_in
 
 from tests.compiling import ROOT
 from tests.emit.building import SPECS, compiled_text, emitted

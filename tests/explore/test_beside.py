@@ -11,14 +11,14 @@ from typing import Any
 
 import accordant
 import pytest
-from accordant.api import inferred as found
 from accordant.deadline import limited
 from accordant.inference.find import Found
 from accordant.modelcheck.background import Beside, Question, answers
 from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.replay import broken_properties
 from accordant.modelcheck.search import Search
-from accordant.prove.verify import VerifyOptions
+from accordant.pipeline import lemmas as found
+from accordant.pipeline.claims import VerifyOptions
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import compile_spec, compile_text
@@ -48,7 +48,7 @@ def test_it_ends_when_nobody_needs_it_any_more() -> None:
 
 
 def test_an_execution_ends_the_search_for_invariants(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(found, "_GLANCE", 0.0)
+    monkeypatch.setattr(found, "_FIRST_SEARCH", 0.0)
     monkeypatch.setattr(found, "_LEAST", 0.0)
     one = compile_spec(SPEC)
     plain = replace(one, model=one.model.without_scenarios)

@@ -11,7 +11,6 @@ from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from accordant.api.interpreted import replay_upgrade, spec_of
 from accordant.cache import Cache
 from accordant.certify.drafts import of_induction
 from accordant.certify.evidence import Finder
@@ -23,6 +22,7 @@ from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Undecided
 from accordant.model.system import Model, Requested
 from accordant.modelcheck.replay import broken_assertions
+from accordant.pipeline.interpreted import replay_upgrade, spec_of
 from accordant.proofcheck import certificate
 from accordant.proofcheck.certificate import Evidence
 from accordant.proofcheck.check import Options, Status, Task, Verdict, check

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.api.interpreted import replay_upgrade, spec_of
 from accordant.interpreter import Upgrade
 from accordant.model.system import Requested
 from accordant.modelcheck.search import Search
+from accordant.pipeline.interpreted import replay_upgrade, spec_of
 from accordant.upgrade.losses import exact
 from accordant.verdict import Reachable
 

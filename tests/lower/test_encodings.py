@@ -6,7 +6,7 @@ from itertools import islice
 from random import Random
 
 import pytest
-from accordant.api.inferred import extended
+from accordant.describe.executions import counterexample_text
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.find import Options, find
@@ -17,8 +17,8 @@ from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, explore
 from accordant.modelcheck.scope import Scope
-from accordant.prove.verify import VerifyOptions, verify
-from accordant.report.text.executions import counterexample_text
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.lemmas import extended
 from accordant.verdict import Refuted
 
 from benchmarks.scaling import KINDS, sizes, spec

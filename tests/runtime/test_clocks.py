@@ -8,9 +8,9 @@ from dataclasses import replace
 from itertools import pairwise
 
 import pytest
-from accordant.api.schedules import schedule_of
 from accordant.conformance import Monitor
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.pipeline.schedules import schedule_of
 from accordant.testing.campaign import Plan, reproduce
 from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.contract import NANOSECONDS

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant.api.schedules import schedule_of
 from accordant.conformance import Monitor
-from accordant.prove.verify import verify
+from accordant.pipeline.claims import verify
+from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.membership import ClusterError, make_cluster

@@ -7,9 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from accordant.api.schedules import schedule_of
 from accordant.conformance import Monitor
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.pipeline.schedules import schedule_of
 from accordant.testing.campaign import Plan, reproduce
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import schedule_for

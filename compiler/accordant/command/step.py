@@ -10,20 +10,20 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 
 from accordant import library
-from accordant.api.explore import instance_sizes
-from accordant.api.spec_file import replace_text
 from accordant.command.console import color
+from accordant.describe.clocks import readings
+from accordant.describe.executions import describe_step, trace_diagram, trace_text
+from accordant.describe.scenario import scenario_text
+from accordant.describe.states import Painter, added, changes
 from accordant.diagnostics import Code, Source, SpecError
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file, compile_source
 from accordant.model.system import Ticked
 from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scope
 from accordant.modelcheck.scenarios.search import decide
-from accordant.report.text.clocks import readings
-from accordant.report.text.executions import describe_step, trace_diagram, trace_text
+from accordant.pipeline.sizes import instance_sizes
+from accordant.pipeline.spec_file import replace_text
 from accordant.report.text.plurals import plural
-from accordant.report.text.scenario import scenario_text
-from accordant.report.text.states import Painter, added, changes
 from accordant.verdict import Reachable
 
 _SHOWN = 30
@@ -202,7 +202,7 @@ class _Session:
             print(f"  {property_.kind:<9} {property_.name:<42} {word}")
 
     def _state(self) -> None:
-        told = self.painter.told(self.painter.picture(self.path.trace.states[-1]))
+        told = self.painter.lines(self.painter.picture(self.path.trace.states[-1]))
         print("\n".join(f"  {line}" for line in told or ["as in the initial state"]))
 
     def _path(self) -> None:

@@ -13,10 +13,10 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.simulated import SimulatedCluster
 from accordant_runtime.contract import Message, NodeId
 
-from accordant.api.calls import PathLike
-from accordant.api.replay import SimulateResult
-from accordant.api.simulate import simulate
+from accordant.api.functions import simulate
+from accordant.api.results import SimulateResult
 from accordant.model.system import Model
+from accordant.options.kinds import PathLike
 from accordant.testing.model_based.cast import Cast, Player
 from accordant.testing.model_based.monitor import PlayedMonitor
 

@@ -24,8 +24,6 @@ from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.contract import Module
 from accordant_runtime.load import LoadError, ModuleLike, load, locate
 
-from accordant.api.mixed import for_simulation, for_traces
-from accordant.api.upgrade_plan import Plan
 from accordant.check.imports import imported
 from accordant.conformance import CheckingError, Monitor
 from accordant.conformance.recorded import TraceError, read_recording, trace_files
@@ -36,13 +34,16 @@ from accordant.conformance.trace import (
     Unfinished,
     check_trace,
 )
+from accordant.describe.trace import why_unfinished
 from accordant.diagnostics import SpecError
 from accordant.diagnostics.render import render
 from accordant.errors import UsageError
 from accordant.frontend import compile_file, compile_spec_of, is_built_from
 from accordant.model.system import Model
+from accordant.pipeline.mixed_versions import for_simulation, for_traces
+from accordant.pipeline.upgrade_plan import Plan
 from accordant.pytest_plugin.played import PlayedCluster
-from accordant.report.text.trace import HEADLINES, why_unfinished
+from accordant.report.text.trace import HEADLINES
 from accordant.syntax import load as load_spec
 from accordant.testing.model_based.cast import TIMEOUT, Cast, Player
 from accordant.testing.model_based.connection import PlayError

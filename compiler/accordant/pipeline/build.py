@@ -1,0 +1,329 @@
+"""`build`: a Python module for a proved spec."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from accordant.check.growth import growing
+from accordant.describe.common import spec_header
+from accordant.describe.validation import validation as described
+from accordant.describe.verify import verification
+from accordant.diagnostics import Code, Diagnostic, SpecError
+from accordant.document.modules import Build, Growth, Renamed
+from accordant.document.proofs import Checks
+from accordant.emit import emit, module_name
+from accordant.emit.output import write_modules
+from accordant.emit.scopes import renamed
+from accordant.emit.upgrades import Previous, summary
+from accordant.errors import InternalError
+from accordant.frontend import Compiled, compile_within
+from accordant.options.settings import BuildSettings, VerifySettings
+from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
+from accordant.pipeline.overwriting import MODULE, may_write
+from accordant.pipeline.sizes import known_names, sized_for
+from accordant.pipeline.upgrade_plan import Plan, plan_of
+from accordant.pipeline.upgrade_records import recorded
+from accordant.pipeline.validator_run import Validated, validated
+from accordant.report.text import independent_checks as rechecks
+from accordant.report.text import validation as wording
+from accordant.translation.result import Check
+from accordant.verdict import Report, Status
+
+if TYPE_CHECKING:
+    from accordant_common.workers.pool import Crew
+
+    from accordant.pipeline.upgrade_verdicts import Checked
+
+BUILT: frozenset[Status] = frozenset(("proved", "as expected", "nothing claimed"))
+"""What a spec may be found to be to be built: a module says itself if nothing was to be proved."""
+
+
+def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build]:
+    """Build specs. Those that are proved are built even if others are refused."""
+    settings, output, unproved, check = given.proof, given.output, given.unproved, given.check
+    compiled = [compile_within(path, settings.timeout) for path in paths]
+    targets = _targets(paths, output, compiled)
+    plans = {target: plan_of(one, settings) for target, one in targets.items()}
+    proofs = {} if unproved else _proofs(targets, plans, settings, call)
+    refused = {path: proof.refusal for path, proof in proofs.items() if proof.refusal}
+    modules = {
+        target: _checked(one, target, proofs[target], settings, call, compare=check)
+        if target in proofs
+        else _Module(_text(one, target, _unproved(plans[target]), wording.UNPROVED), Validated(()))
+        for target, one in targets.items()
+        if target not in refused
+    }
+    wrong = [module.difference for module in modules.values() if module.difference]
+    modules = {path: module for path, module in modules.items() if not module.difference}
+    if not check:
+        _check_targets({path: targets[path] for path in modules})
+        write_modules({path: module.text for path, module in modules.items()})
+    results = [
+        _report(targets[path], path, module, proofs.get(path), settings, check, call)
+        for path, module in modules.items()
+    ]
+    if wrong:
+        call.warn(Warnings.of(tuple(refused.values())))
+        raise InternalError("\n".join(wrong))
+    if refused:
+        raise SpecError(tuple(refused.values()))
+    return results
+
+
+def _report(
+    one: Compiled,
+    path: Path,
+    module: _Module,
+    proof: _Proof | None,
+    settings: VerifySettings,
+    check: bool,
+    call: Call,
+) -> Build:
+    checks, late, status = module.validation.checks, module.validation.out_of_time, "written"
+    if check:
+        present, code = _read(path), wording.without_statement
+        status = "current" if present == module.text else "stale"
+        status = "unknown" if late and code(present or "") == code(module.text) else status
+    undecided = () if proof is None or proof.report is None else proof.report.open_claims
+    sizes = ",".join(f"{name}={n}" for name, n in settings.size if name in known_names(one.model))
+    verify, more = ("accordant", "verify", one.source.path), ("--size", sizes) * bool(sizes)
+    document = Build(
+        **spec_header(one, status),
+        module=str(path),
+        upgrades=[summary(entry) for entry in (proof.upgrades if proof else ())],
+        limits=list(proof.limits if proof else ()),
+        notes=[
+            Growth("growth", g.role.type.name, g.variable.name, g.variable.span.line, g.message)
+            for g in growing(one.protocol)
+        ],
+        open=list(undecided),
+        next=[shlex.join((*verify, "--only", name, *more)) for name in undecided],
+        validation=None if proof is None else described(checks, late),
+        check=module.check,
+        renamed=[Renamed(*names) for names in renamed(one.protocol)],
+    )
+    objects = {"source": module.text, "checks": checks}
+    call.report(document, Extras(warnings=Warnings.of(one.warnings), objects=objects))
+    return document
+
+
+def _targets(paths: Sequence[Path], output: Path, compiled: list[Compiled]) -> dict[Path, Compiled]:
+    targets: dict[Path, Compiled] = {}
+    for path, one in zip(paths, compiled, strict=True):
+        target = output / f"{module_name(str(path))}.py"
+        if target in targets:
+            other = targets[target].source.path
+            raise SpecError(
+                (
+                    Diagnostic(
+                        Code.CANNOT_WRITE,
+                        f"{other} and {path} would both be built into {target}",
+                        one.protocol.span,
+                        "rename one of the files, or build them into different directories",
+                    ),
+                )
+            )
+        targets[target] = one
+    return targets
+
+
+def _check_targets(targets: Mapping[Path, Compiled]) -> None:
+    """Raise `SpecError` if a module would replace a file that is not a generated module."""
+    errors = tuple(
+        Diagnostic(
+            Code.CANNOT_WRITE,
+            f"{target} exists and was not generated by accordant; nothing was written",
+            one.protocol.span,
+            "choose another directory with --output, or rename the spec or that file",
+        )
+        for target, one in targets.items()
+        if not may_write(target, MODULE)
+    )
+    if errors:
+        raise SpecError(errors)
+
+
+def _relative(one: Compiled, target: Path) -> str:
+    """Return the path of the spec as seen from the module, the same wherever this is run."""
+    spec, folder = Path(one.source.path).resolve(), target.parent.resolve()
+    up = 0
+    while not spec.is_relative_to(folder):
+        folder, up = folder.parent, up + 1
+    return "/".join([".."] * up + list(spec.relative_to(folder).parts))
+
+
+def _read(path: Path) -> str | None:
+    try:
+        return path.read_text(encoding="utf-8")
+    except (OSError, UnicodeDecodeError):
+        return None
+
+
+@dataclass(frozen=True, slots=True)
+class _Proof:
+    """What was found out about a spec; without a `report`, it was not verified."""
+
+    report: Report | None
+    upgrades: tuple[Previous, ...] = ()
+    refusal: Diagnostic | None = None
+    limits: tuple[str, ...] = ()
+    upgrade: Checked | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class _Module:
+    """The text of a module and its validation. With a `difference`, it must not be written.
+
+    `check` has the results of the proof checker and the interpreter.
+    """
+
+    text: str
+    validation: Validated
+    difference: str = ""
+    check: Checks | None = None
+
+
+def _checked(
+    one: Compiled,
+    target: Path,
+    proof: _Proof,
+    settings: VerifySettings,
+    call: Call,
+    *,
+    compare: bool,
+) -> _Module:
+    """Check a proof independently, and make its module.
+
+    To `compare` is to get the same answer with any solver: the statement on the proof check is
+    then taken from the existing module.
+    """
+    call.begin(one.model.name)
+    if compare:
+        stated = rechecks.statement_in(_read(target) or "")
+        return _validated(one, target, proof, settings, call, stated)
+    from accordant.pipeline.independent_checks import Contradicted, recheck
+
+    assert proof.report is not None
+    try:
+        found = recheck(
+            one, proof.report, proof.upgrade, replace(settings, check=True), call
+        ).checks
+    except Contradicted as error:
+        return _Module("", Validated(()), f"{error} {target} is not written.")
+    module = _validated(one, target, proof, settings, call, rechecks.statement(found.checker))
+    return replace(module, check=found)
+
+
+def _validated(
+    one: Compiled, target: Path, proof: _Proof, settings: VerifySettings, call: Call, stated: str
+) -> _Module:
+    """Emit and validate a module. If a part is not validated, only the header then changes.
+
+    `stated` are the header's lines on the proof check.
+    """
+    text = _text(one, target, proof, stated + wording.statement(()))
+    try:
+        found = validated(text, one, settings.timeout, settings.cache is not False, call)
+    except Exception as error:  # a bug in the validator must not withhold a proved module
+        if error is call.raised or os.environ.get("ACCORDANT_DEBUG"):
+            raise
+        reason = f"internal error in the validator: {InternalError.of(error)}"
+        found = Validated((Check("", "all parts", "undecided", reason),))
+    if found.status == "validated":
+        return _Module(text, found)
+    if found.status == "differs":  # lines are those of the module that the user can get
+        final = _text(one, target, _Proof(None, proof.upgrades), wording.UNPROVED)
+    else:
+        statement = wording.statement(described(found.checks).checks, found.out_of_time)
+        final = _text(one, target, proof, stated + statement)
+    found = found.shifted(final.count("\n") - text.count("\n"))
+    parts = described(found.checks).checks
+    wrong = wording.miscompiled(parts, str(target)) if found.status == "differs" else ""
+    return _Module(final, found, wrong)
+
+
+def _text(one: Compiled, target: Path, proof: _Proof, validation: str) -> str:
+    """Return the text of a module."""
+    results = () if proof.report is None else proof.report.linearizabilities
+    return emit(
+        one.protocol,
+        spec_path=_relative(one, target),
+        proved=proof.report is not None,
+        model_checked=tuple(result.claim.name for result in results if result.status != "proved"),
+        upgrades=proof.upgrades,
+        validation=validation,
+        undecided=() if proof.report is None else proof.report.open_claims,
+    )
+
+
+def _unproved(plan: Plan | None) -> _Proof:
+    return _Proof(None, () if plan is None else (recorded(plan, None),))
+
+
+def _proofs(
+    targets: Mapping[Path, Compiled],
+    plans: Mapping[Path, Plan | None],
+    settings: VerifySettings,
+    call: Call,
+) -> dict[Path, _Proof]:
+    """Verify the spec of each module, and the upgrade to it if there is one."""
+    from accordant.pipeline.proof import prove
+
+    proofs, models = {}, [one.model for one in targets.values()]
+    with worker_pool(settings.workers) as pool:
+        for target, one in targets.items():
+            call.begin(one.model.name)
+            own = sized_for(one.model, settings, models)
+            if (plan := plans[target]) is not None:
+                proofs[target] = _upgrade(plan, own, pool, call)
+                continue
+            report = prove(one, own, pool, call, search=False)
+            document = verification(report, one.source.path, one.warnings)
+            call.report(document, Extras(one.source, Warnings.of(one.warnings)))
+            proofs[target] = _Proof(report, (), None if _may_build(report) else _refusal(one))
+    return proofs
+
+
+def _may_build(report: Report) -> bool:
+    return report.status in BUILT or bool(report.open_claims)
+
+
+def _upgrade(plan: Plan, settings: VerifySettings, pool: Crew | None, call: Call) -> _Proof:
+    from accordant.pipeline.upgrade_modes import check_upgrade, upgrade_document
+    from accordant.upgrade.deployment import limits
+
+    checked = check_upgrade(plan, settings, pool, call, search=False)
+    call.warn(Warnings.of(tuple(checked.warnings)))
+    call.report(
+        upgrade_document(checked), Extras(plan.new.source, Warnings.of(checked.all_warnings))
+    )
+    if not _may_build(checked.new):
+        return _Proof(checked.new, (), _refusal(plan.new))
+    if not checked.safe:
+        message = (
+            f"the upgrade from {plan.old[-1].source.path} is not proved, "
+            f"so `{plan.new.protocol.name}` is not built: {checked.verdict(plan.mode or 'stop')[1]}"
+        )
+        advice = f"run `accordant verify {plan.arguments}` for details, or build it with --unproved"
+        return _Proof(
+            checked.new, (), Diagnostic(Code.UNPROVED, message, plan.new.protocol.span, advice)
+        )
+    rolling = checked.proves("rolling")
+    entry = recorded(plan, "rolling" if rolling else "stop", rollback=checked.proves("rollback"))
+    notes = (n for one in checked.attempts.values() if one.proved for n in limits(one.composed))
+    return _Proof(checked.new, (entry,), limits=tuple(dict.fromkeys(notes)), upgrade=checked)
+
+
+def _refusal(one: Compiled) -> Diagnostic:
+    """Say that a spec is not proved. Why not is for `verify` to say: nothing was searched for."""
+    return Diagnostic(
+        Code.UNPROVED,
+        f"`{one.protocol.name}` is not proved, so it is not built",
+        one.protocol.span,
+        f"run `accordant verify {one.source.path}` for details, or build it with --unproved",
+    )

@@ -1,0 +1,70 @@
+"""`check-trace`: trace validation of a recorded run against the model."""
+
+from __future__ import annotations
+
+import os
+import time
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from accordant_runtime.load import LoadError
+
+from accordant.conformance import CheckingError, trace
+from accordant.conformance.logs.rotation import all_files
+from accordant.conformance.recorded import TraceError, read_recording, trace_files
+from accordant.describe.trace import Witness, recorded_execution, trace_check
+from accordant.document.runs import TraceCheck
+from accordant.errors import UsageError
+from accordant.frontend import compile_file, is_built_from
+from accordant.options.settings import TraceSettings
+from accordant.pipeline.calls import Call, Extras
+from accordant.pipeline.mixed_versions import for_traces
+from accordant.pipeline.modules import load, module_of
+
+
+def check_trace(folder: Path, settings: TraceSettings, call: Call) -> TraceCheck:
+    """Check that every step recorded in a directory is a step of the spec's model."""
+    one, module, timeout = compile_file(settings.spec), settings.module, settings.timeout
+    call.begin(one.model.name)
+    began, seen, when = time.monotonic(), Witness(), settings.properties
+    every = when if isinstance(when, int) else 0 if when == "never" else None
+
+    def continues(steps: int, total: int) -> bool:
+        call.advance(steps, total, "steps")
+        return timeout is None or time.monotonic() - began < timeout
+
+    options = trace.TraceOptions(every, not settings.safety_only)
+    try:
+        code = module_of(one.protocol) if module is None else load(module)
+        if module is not None and not is_built_from(code, one):
+            raise UsageError(
+                f"{module} was not built from the current version of {one.source.path}"
+            )
+        files, old = trace_files(folder), settings.previous
+        code, one = for_traces(files, one, code, old, settings.mode, properties=every != 0)
+        check = partial(trace.check_trace, code, one.model, read_recording(code, files))
+        verdict = check(replace(options, goes_on=continues, watched=seen))
+    except (LoadError, TraceError, CheckingError) as error:
+        raise UsageError(str(error)) from None
+    if isinstance(verdict, trace.Conforms) and not verdict.steps:
+        verdict = trace.Unfinished(0, 0, "empty")
+    read = {file.resolve() for file in files}
+    others = (file for file in all_files(folder) if Path(os.path.realpath(file)) not in read)
+    document = trace_check(
+        one,
+        code,
+        verdict,
+        folder,
+        time.monotonic() - began,
+        properties=every != 0,
+        invariants=not settings.safety_only,
+        left_out=dict.fromkeys(map(str, others), "not named like a trace"),
+    )
+
+    def again(witness: Witness) -> None:
+        check(replace(options, watched=witness))
+
+    steps = partial(recorded_execution, one, verdict, seen, again)
+    call.report(document, Extras(one.source, steps=steps))
+    return document

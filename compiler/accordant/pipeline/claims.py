@@ -1,0 +1,677 @@
+"""The verdict on each claim of one model.
+
+The order is: quorum facts; the obligations, from the cache or by the solver; for each open one a
+small counterexample to induction, and only where there is none more effort by the solver; a search
+from the initial state for a real violation; and last the vacuity checks.
+
+Facts that are not proved are not used. A property is proved if its obligations are, and those of
+every property that they depend on, as the unsat cores say. The properties that remain when all
+others and their dependents are removed are inductive by themselves. A core need not be minimal, so
+a proof that depends on an unproved claim is first tried again without it.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from dataclasses import replace
+from functools import cached_property, partial
+from typing import TYPE_CHECKING
+
+from msgspec import structs
+
+from accordant.deadline import time_left
+from accordant.finite.integers import has_computed_values, has_integers
+from accordant.model.system import Model, Property
+from accordant.model.term import subterms
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.replay import ReplayError
+from accordant.prove.advice import advised, lacks_hints
+from accordant.prove.assumed import assumptions, work_of
+from accordant.prove.claims import assertions_of, has_claims
+from accordant.prove.claims import names_of as names_of
+from accordant.prove.corollaries import Corollaries
+from accordant.prove.dependencies import closure, dependencies
+from accordant.prove.facts import contradictory, prove_facts, usable
+from accordant.prove.linearizable import with_objects
+from accordant.prove.obligations import Obligations, Task
+from accordant.prove.options import VerifyOptions as VerifyOptions
+from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
+from accordant.prove.unfinished import Progress as Progress
+from accordant.prove.unfinished import report_in_time
+from accordant.prove.vacuity_checks import hollow, remembered, vacuity_of_part
+from accordant.verdict import (
+    EventualityResult,
+    FactProved,
+    FactResult,
+    Finding,
+    NotReached,
+    Obligation,
+    ObligationResult,
+    PossibilityResult,
+    PropertyResult,
+    Proved,
+    Reachable,
+    Refuted,
+    Report,
+    Result,
+    ScenarioResult,
+    Unknown,
+    Verdict,
+)
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.search import Search
+    from accordant.prove.counterexample import CounterexampleFinder
+    from accordant.prove.prover import Effort
+
+_Found = dict[int, Verdict]
+
+_POSSIBLE_SHARE = 2.0
+"""Visiting all states takes longer than a search: so many times as long is allowed."""
+
+_BESIDE_SECONDS = 1.5
+"""Once one claim is refuted the others that fail are looked at for so long in all: there is
+a bug to fix, after which they may be proved. Mere dependents of a failed claim get no time."""
+
+_FIRST_LOOK = 2.0
+"""Seconds for a counterexample to what the first attempt leaves open, before the solver gets more.
+Where one is not found the others wait until after that, since there may be proofs."""
+
+_LONGER, _AFTER_FAILURE = 6, 30.0
+"""The smallest of many hard obligations gets so many times as long for a counterexample. Once one
+has any, the proof has failed, and the others share so many seconds."""
+
+_REPROOF_SHARE = 0.2
+"""Of the time that is left, so much may go into proofs that do without what is not proved: where
+nearly all depends on it there is little to win, and the search for executions needs time."""
+
+
+def verify(
+    model: Model,
+    options: VerifyOptions | None = None,
+    progress: Progress = lambda done, total, text: None,
+    on_verdict: Callable[[Result], None] = lambda result: None,
+) -> Report:
+    """Return the verdict on everything that `model` claims.
+
+    `on_verdict` is called with each verdict as soon as it is known, in the order of the report.
+    Raises `ReplayError` if a solver's refutation does not hold in the evaluator, which is an
+    error of this program.
+    """
+    chosen = options or VerifyOptions()
+    if model.linearizabilities and chosen.objects:
+        return with_objects(model, chosen, progress, on_verdict, verify)
+    chosen = replace(chosen, timeout=min(chosen.timeout, time_left()))
+    answered: dict[tuple[str, str, str | None], ObligationResult] = {}
+
+    def work(progress: Progress, on_verdict: Callable[[Result], None]) -> Report:
+        return _Verification(model, chosen, progress, on_verdict, answered).report()
+
+    report = report_in_time(model, chosen.timeout, chosen.only, progress, on_verdict, work)
+    return structs.replace(report, obligations=report.obligations or tuple(answered.values()))
+
+
+class _Verification:
+    def __init__(
+        self,
+        model: Model,
+        options: VerifyOptions,
+        progress: Progress,
+        on_verdict: Callable[[Result], None],
+        answered: dict[tuple[str, str, str | None], ObligationResult],
+    ) -> None:
+        """`answered` follows the verdicts on obligations, in case a phase overruns the limit."""
+        self.model = model
+        self.answered = answered
+        self.options = options
+        self.progress = progress
+        self.on_verdict = on_verdict
+        self.start = time.monotonic()
+        progress(0, 1, "facts about quorums")
+        self.facts = prove_facts(model, options.cache)
+        self.axioms = usable(model, self.facts)
+        progress(0, 1, "generating proof obligations")
+        self.work = work_of(model, self.axioms)
+        self.corollaries = Corollaries(self.work, self._solve)
+        self.beside = _BESIDE_SECONDS
+        self.failed_at = float("inf")
+
+    # A proof that comes from the cache needs neither of these, and is spared loading them.
+
+    @cached_property
+    def finder(self) -> CounterexampleFinder:
+        """What looks for small counterexamples to obligations."""
+        from accordant.prove.counterexample import Context, CounterexampleFinder
+
+        return CounterexampleFinder(Context(self.model, self.model.properties, self.axioms))
+
+    @cached_property
+    def search(self) -> Search:
+        """What looks for executions."""
+        from accordant.modelcheck.needs import counterexample_sizes
+        from accordant.modelcheck.search import Search
+
+        return Search(self.model, hints=counterexample_sizes(self.model, self.answered.values()))
+
+    @cached_property
+    def scenarios(self) -> tuple[ScenarioResult, ...]:
+        """The verdicts on the scenarios, and on those that lead to what breaks a property."""
+        from accordant.modelcheck.scenarios.search import decide
+
+        found, only = [], self.options.only
+        for scenario in self.model.scenarios:
+            if not only or scenario.name in only or scenario.expectation in only:
+                self.progress(0, 1, f"checking scenario {scenario.name}")
+                seconds = min(self.options.search_seconds, self.left)
+                found.append(decide(self.model, scenario, seconds))
+                confirmed(self.model, found[-1].verdict)
+        return tuple(found)
+
+    def _shown(self) -> frozenset[str]:
+        """Return the actions that scenarios have shown to be possible."""
+        from accordant.modelcheck.scenarios.search import shown
+
+        return shown(self.model, self.scenarios)
+
+    @property
+    def left(self) -> float:
+        """The seconds that are left."""
+        return max(0.0, self.options.timeout - (time.monotonic() - self.start))
+
+    @property
+    def patience(self) -> float:
+        """The seconds that are left for obligations that the first attempt leaves open."""
+        return min(self.left, self.failed_at + _AFTER_FAILURE - time.monotonic())
+
+    def report(self) -> Report:
+        """Decide everything."""
+        facts = tuple(fact for fact in self.facts if self._is_reported(fact))
+        for fact in facts:
+            self.on_verdict(fact)
+        answers, results = self._answers()
+        results = [
+            structs.replace(result, uses=answer.leans_on, corollary=answer.corollary)
+            for answer, result in zip(answers, results, strict=True)
+        ]
+        depends = dependencies(answers)
+        covered = self._covered(depends)
+        named = [covered is None or self._selected(r, covered) for r in results]
+        answers = [answer for answer, kept in zip(answers, named, strict=True) if kept]
+        results = [result for result, kept in zip(results, named, strict=True) if kept]
+        self.answered.clear()
+        self.answered.update(zip((_key(answer.task) for answer in answers), results, strict=True))
+        properties = self._properties(depends, results, covered)
+        findings = self._findings(results, covered)
+        proved = all(isinstance(result.verdict, Proved) for result in results)
+        instances = self.options.instances and (self.options.search or proved)
+        possibilities = tuple(self._possibilities()) if instances else ()
+        eventualities = tuple(self._eventualities()) if instances else ()
+        scenarios = self.scenarios if instances else ()
+        for result in scenarios:
+            self.on_verdict(result)
+        proved_ones = {result.property.name for result in properties if result.status == "proved"}
+        for result in scenarios:
+            expectation = result.scenario.expectation
+            if isinstance(result.verdict, Reachable) and expectation in proved_ones:
+                raise ReplayError(f"{result.scenario.name} violates {expectation}, which is proved")
+        untouched = (
+            ObligationResult(obligation, Proved("untouched"), 0.0)
+            for obligation in self.work.untouched
+            if covered is None or obligation.name in covered
+        )
+        return Report(
+            model=self.model,
+            axioms=(*self.model.axioms, *self.axioms),
+            facts=facts,
+            obligations=(*results, *untouched),
+            properties=properties,
+            findings=findings,
+            selected=self.options.only,
+            seconds=time.monotonic() - self.start,
+            possibilities=possibilities,
+            eventualities=eventualities,
+            scenarios=scenarios,
+            given=() if covered is None else self._given(answers, covered),
+        )
+
+    def _findings(
+        self, results: Sequence[ObligationResult], covered: Set[str] | None
+    ) -> tuple[Finding, ...]:
+        """Return the findings on vacuity."""
+        proved = all(isinstance(result.verdict, Proved) for result in results)
+        if contradictory(self.model):
+            return (_no_numbers(self.model),)
+        unwanted = not proved and (covered is not None or not self.options.search)
+        if unwanted or not self.options.vacuity:
+            return ()
+        self.progress(1, 1, "checking for vacuity")
+        findings = remembered(self.model, self.options.cache) if proved else None
+        if covered is not None:
+            if findings is not None:
+                return ()  # only models without errors are remembered
+            return vacuity_of_part(self.work, self.search, covered, self.left)
+        if findings is None:
+            findings = hollow(
+                self.work,
+                self.search,
+                self.finder,
+                self.options.cache,
+                proved,
+                self.left,
+                self._shown(),
+                notes=self.options.search,
+            )
+        if has_claims(self.model):
+            return findings
+        message = f"{self.model.name} has no claims to check"
+        return (*findings, Finding("note", "nothing_claimed", self.model.name, message, None))
+
+    def _is_reported(self, fact: FactResult) -> bool:
+        """Whether a fact is in the report. All proofs depend on what is claimed of each quorum."""
+        if not self.options.only:
+            return True
+        if fact.kind == "fact":
+            return fact.name in self.options.only
+        return not isinstance(fact.verdict, FactProved)
+
+    # --- what is selected ---------------------------------------------------------------------
+
+    def _answers(self) -> tuple[list[Answer], list[ObligationResult]]:
+        """Prove what is selected, and all that the proofs of selected properties depend on."""
+        answers: list[Answer] = []
+        results: list[ObligationResult] = []
+        while True:
+            known = {_key(answer.task) for answer in answers}
+            names = self._covered(dependencies(answers))
+            tasks = tuple(
+                task
+                for task in self.work.tasks
+                if (names is None or self._selected(task, names)) and _key(task) not in known
+            )
+            if not tasks:
+                return answers, results
+            for task in tasks:
+                self._note(task, Unknown("out of time"), 0.0)
+            found = self._glance(tasks)
+            results += self._results(found)
+            answers += found
+            self._show_without_lemmas(answers, results)
+            self._without_unproved(answers, results)
+
+    def _glance(self, tasks: Sequence[Task]) -> list[Answer]:
+        """Return the first answers. Histories call for corollaries, and for hints."""
+        advise = None
+        if (advisor := self.options.advisor) and lacks_hints(self.model):
+            model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
+            advise = partial(advised, model=model, advisor=advisor, seconds=self.left / 2)
+        solved = self.corollaries.beforehand(tasks, advise)
+        work = replace(self.work, tasks=tuple(task for task in tasks if task not in solved))
+        if advise is not None:
+            solved |= {one.task: one for one in self._solve(work, "peek", noted=True)}
+            hard = tuple(t for t in work.tasks if not isinstance(solved[t].outcome, Proved))
+            work = advise(replace(work, tasks=hard))
+            self.work = replace(self.work, model=work.model)  # greater efforts follow them too
+        solved |= {one.task: one for one in self._solve(work, noted=True)}
+        return [solved[task] for task in tasks]
+
+    def _selected(self, one: Task | ObligationResult, names: Set[str]) -> bool:
+        action = one.obligation.action
+        return one.obligation.name in names or (
+            action is not None and action.name in self.options.only
+        )
+
+    def _covered(self, depends: Mapping[str, Set[str]]) -> set[str] | None:
+        """Return the names of what was selected and of all that it depends on; None: everything."""
+        if not self.options.only:
+            return None
+        actions = {action.name for action in self.model.actions}
+        return closure(set(self.options.only) - actions, depends)
+
+    def _given(self, answers: Sequence[Answer], covered: Set[str]) -> tuple[str, ...]:
+        """Return the properties that proofs depend on and that were not looked at."""
+        used = frozenset[str]().union(*(answer.leans_on for answer in answers)) - covered
+        return tuple(p.name for p in self._claims() if p.name in used)
+
+    def _claims(self) -> Iterator[Property]:
+        """Yield the properties and assertions of the model, in the order of the report."""
+        yield from (p for p in self.model.properties if p.kind == "safety")
+        yield from (p for p in self.model.properties if p.kind != "safety")
+        yield from assertions_of(self.model)
+
+    # --- obligations -------------------------------------------------------------------------
+
+    @cached_property
+    def without_lemmas(self) -> dict[tuple[str, str, str | None], Task]:
+        """The tasks in which no assertion is given, by `_key`."""
+        plain = work_of(self.model, self.axioms, lemmas=False)
+        return {_key(task): task for task in plain.tasks}
+
+    def _note(self, task: Task, verdict: Verdict, seconds: float) -> None:
+        self.answered[_key(task)] = ObligationResult(task.obligation, verdict, seconds)
+
+    def _solve(
+        self, work: Obligations, effort: Effort = "glance", *, noted: bool = False
+    ) -> list[Answer]:
+        done = 0
+
+        def count(answer: Answer) -> None:
+            nonlocal done
+            done += 1
+            if noted:
+                self._note(answer.task, _settled(answer), answer.seconds)
+            self.progress(done, len(work.tasks), answer.obligation.name)
+
+        return solve(
+            work,
+            seed=self.options.seed,
+            timeout=max(0.1, self.left if effort == "glance" else self.patience),
+            jobs=self.options.jobs,
+            crew=self.options.crew,
+            cache=self.options.cache,
+            on_result=count,
+            effort=effort,
+        )
+
+    def _results(self, answers: list[Answer]) -> list[ObligationResult]:
+        """Return the verdict on each obligation; `answers` is brought up to date in place.
+
+        What the first attempt leaves open is mostly false. A small state shows that sooner than the
+        solver gives up. So there is a look for one before each greater effort. In a large spec the
+        first look is too short; the smallest goal then goes through both before the others do.
+        """
+        found: dict[int, Verdict] = {}
+        self._derive(answers, found, "glance")
+        seconds = self.options.counterexample_seconds
+        self._refute(answers, found, min(_FIRST_LOOK, seconds), None)
+        self._derive(answers, found, "short")
+        hard = sorted({*range(len(answers))} - {*found}, key=lambda i: (_size(answers[i]), i))
+        for group, longer in [(hard[:1], _LONGER), (hard[1:], 1)] if hard[3:] else [(hard, 1)]:
+            self._try(answers, found, "on to short", group)
+            self._derive(answers, found, "short")
+            self._refute(answers, found, seconds * longer, group)
+        self._try(answers, found, "on to long", hard)
+        for i, answer in enumerate(answers):
+            if i not in found:
+                found[i] = self._larger_counterexample(answer) or _settled(answer)
+        return [ObligationResult(a.obligation, found[i], a.seconds) for i, a in enumerate(answers)]
+
+    def _derive(self, answers: list[Answer], found: Mapping[int, Verdict], effort: Effort) -> None:
+        """Prove corollaries in one state. Only with integers is that likely to be easier."""
+        if has_integers(self.model):
+            refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
+            self.corollaries.derive(answers, refuted, effort)
+
+    def _refute(
+        self, answers: list[Answer], found: _Found, seconds: float, among: list[int] | None
+    ) -> None:
+        """Settle what is proved, and what has a small counterexample.
+
+        `seconds`: for each `among` them; else for all, up to the first that has none by then.
+        """
+        for i, answer in enumerate(answers):
+            if isinstance(answer.outcome, Proved):
+                found[i] = answer.outcome
+        for i, answer in enumerate(answers):
+            if i in found or (among is not None and i not in among):
+                continue
+            if not self._of_the_spec(answer.obligation):
+                continue
+            self.progress(i, len(answers), f"a counterexample to {answer.obligation.name}")
+            refuted = self._counterexample(answer, seconds)
+            if refuted is not None:
+                found[i], self.failed_at = refuted, min(self.failed_at, time.monotonic())
+                self._note(answer.task, refuted, answer.seconds)
+            elif among is None:
+                return
+
+    def _try(self, answers: list[Answer], found: _Found, effort: Effort, among: list[int]) -> None:
+        """Have the solver continue with what is not settled; update `answers` in place."""
+        hard = sorted(
+            i for i in among if not (i in found or isinstance(answers[i].outcome, Proved))
+        )
+        if hard and self.patience > 0:
+            tasks = tuple(answers[i].task for i in hard)
+            again = self._solve(replace(self.work, tasks=tasks), effort, noted=True)
+            for i, answer in zip(hard, again, strict=True):
+                answers[i] = answer
+
+    def _show_without_lemmas(self, answers: list[Answer], results: list[ObligationResult]) -> None:
+        """Prove again what depends on an unproved assertion; update both lists."""
+        failed = {
+            result.obligation.name
+            for result in results
+            if result.obligation.kind == "assertion" and not isinstance(result.verdict, Proved)
+        }
+        again = [i for i, answer in enumerate(answers) if failed.intersection(answer.task.given)]
+        if not again or self.patience <= 0:  # they stay unproved
+            return
+        tasks = tuple(self.without_lemmas[_key(answers[i].task)] for i in again)
+        found = self._solve(replace(self.work, tasks=tasks))
+        for i, answer, result in zip(again, found, self._results(found), strict=True):
+            answers[i], results[i] = answer, result
+
+    def _without_unproved(self, answers: list[Answer], results: Sequence[ObligationResult]) -> None:
+        """Prove the dependents of unproved claims again without these; update `answers`.
+
+        What can't be proved so is itself left out from then on, until all that is left depends on
+        nothing else: the largest set that is inductive by itself, as far as the solver can tell
+        (Cormac Flanagan and K. Rustan M. Leino, Houdini, an Annotation Assistant for ESC/Java,
+        2001). An answer that is not replaced still says what it depends on.
+        """
+        out = _unproved(results)
+        until = self.left - min(_REPROOF_SHARE * self.left, 2 * _AFTER_FAILURE)
+        while self.left > until:
+            again = [
+                i
+                for i, answer in enumerate(answers)
+                if answer.obligation.name not in out and not out.isdisjoint(answer.leans_on)
+            ]
+            if not again:
+                return
+            self.progress(
+                0,
+                1,
+                f"checking whether {answers[again[0]].obligation.name} depends on a failed claim",
+            )
+            tasks = [answers[i].task for i in again]
+            work = replace(
+                self.work,
+                properties=tuple(p for p in self.work.properties if p.name not in out),
+                tasks=tuple(
+                    task if out.isdisjoint(task.given) else self.without_lemmas[_key(task)]
+                    for task in tasks
+                ),
+            )
+            found = solve(
+                work,
+                seed=self.options.seed,
+                timeout=self.left - until,
+                jobs=self.options.jobs,
+                crew=self.options.crew,
+                cache=self.options.cache,
+                effort="glance",
+                fails_once=True,
+            )
+            for i, answer in zip(again, found, strict=True):
+                if isinstance(answer.outcome, Proved):
+                    answers[i] = answer
+                elif answer.outcome is not NOT_ASKED:
+                    out.add(answer.obligation.name)
+
+    def _counterexample(self, answer: Answer, seconds: float) -> Refuted | None:
+        if (seconds := min(seconds, self.patience)) <= 0:
+            return None
+        found = self.finder.find(answer.obligation, seconds)
+        return None if found is None else Refuted(found)
+
+    def _larger_counterexample(self, answer: Answer) -> Refuted | None:
+        """Ask Z3 for a state in which an obligation fails that no small structure refutes."""
+        seconds = min(self.options.counterexample_seconds, self.patience)
+        obligation = answer.obligation
+        if isinstance(answer.outcome, Proved) or seconds <= 0 or not self._of_the_spec(obligation):
+            return None
+        if has_computed_values(self.model):  # `finder` has asked Z3 already
+            return None
+        from accordant.prove.bounded import find_structure  # loads Z3, which is seldom needed here
+        from accordant.prove.counterexample import from_encoded, minimise
+
+        state = find_structure(self.work, answer.task, seconds=seconds, seed=self.options.seed)
+        if state is None:
+            return None
+        context = self.finder.context
+        found = from_encoded(context, obligation, state.structure, state.arguments)
+        return None if found is None else Refuted(minimise(context, obligation, found))
+
+    def _of_the_spec(self, obligation: Obligation) -> bool:
+        """Whether the obligation is about something in the spec.
+
+        What the encoding adds, that options and functions have one value at most, is true of
+        every state of the model, so there is no counterexample to look for.
+        """
+        known = {p.name for p in self.model.properties}
+        return obligation.kind == "assertion" or obligation.name in known
+
+    # --- properties --------------------------------------------------------------------------
+
+    def _properties(
+        self,
+        depends: Mapping[str, Set[str]],
+        results: Sequence[ObligationResult],
+        covered: Set[str] | None,
+    ) -> tuple[PropertyResult, ...]:
+        failing = _unproved(results)
+        # The solver takes it that there is a quorum of each kind, and does not say where it did.
+        met = all(isinstance(f.verdict, FactProved) for f in self.facts if f.kind == "available")
+        order = [*(f.name for f in self.model.facts), *(claim.name for claim in self._claims())]
+        found: list[PropertyResult] = []
+        claims = [p for p in self._claims() if covered is None or p.name in covered]
+        reached = {claim.name: closure({claim.name}, depends) for claim in claims}
+        asked = [
+            claim.name
+            for claim in claims
+            if self.options.search
+            and not failing.isdisjoint(reached[claim.name])
+            and (claim.kind != "invariant" or claim.name in failing)
+        ]
+        self._look(asked)
+        for property_ in claims:
+            name = property_.name
+            used = reached[name]
+            result = PropertyResult(property_, "unknown", None)
+            if failing.isdisjoint(used):
+                if met:
+                    places = assumptions(self.model, used)
+                    result = PropertyResult(property_, "proved", None, places)
+            else:
+                execution = None
+                if name in asked:
+                    refuted = any(result.status == "refuted" for result in found)
+                    execution = self._execution(property_, name in failing, refuted)
+                    confirmed(self.model, execution)
+                result = PropertyResult(
+                    property_,
+                    "refuted" if isinstance(execution, Reachable) else "unknown",
+                    execution,
+                    fails=name in failing,
+                )
+            used_first = depends.get(name, frozenset()) - {name}
+            result = structs.replace(result, leans_on=tuple(n for n in order if n in used_first))
+            found.append(result)
+            self.on_verdict(result)
+        return tuple(found)
+
+    def _possibilities(self) -> Iterator[PossibilityResult]:
+        """Yield the verdict on what is to stay possible."""
+        from accordant.modelcheck.liveness.possible import decide
+
+        for possibility in self.model.possibilities:
+            if self.options.only and possibility.name not in self.options.only:
+                continue
+            self.progress(0, 1, f"checking that {possibility.name} stays reachable")
+            seconds = min(_POSSIBLE_SHARE * self.options.search_seconds, self.left)
+            limits = self.options.liveness_states, dict(self.options.sizes)
+            result = decide(self.model, possibility, seconds, self.options.cache, *limits)
+            confirmed(self.model, result.verdict)
+            confirmed(self.model, result.with_loss)
+            self.on_verdict(result)
+            yield result
+
+    def _eventualities(self) -> Iterator[EventualityResult]:
+        """Yield the verdict on what is to happen in the end."""
+        from accordant.modelcheck.liveness.eventually import decide
+
+        for eventuality in self.model.eventualities:
+            if self.options.only and eventuality.name not in self.options.only:
+                continue
+            self.progress(0, 1, f"checking liveness of {eventuality.name}")
+            seconds = min(_POSSIBLE_SHARE * self.options.search_seconds, self.left)
+            limits = self.options.liveness_states, dict(self.options.sizes)
+            result = decide(self.model, eventuality, seconds, self.options.cache, *limits)
+            confirmed(self.model, result.verdict)
+            self.on_verdict(result)
+            yield result
+
+    @cached_property
+    def _led_to(self) -> dict[str, Reachable]:
+        """The executions that scenarios lead to, by the claim that they break."""
+        return {
+            result.scenario.expectation: result.verdict
+            for result in reversed(self.scenarios)
+            if isinstance(result.scenario.expectation, str)
+            and isinstance(result.verdict, Reachable)
+        }
+
+    def _look(self, names: Sequence[str]) -> None:
+        """Have a first look for executions that break several claims at once."""
+        names = [name for name in names if name not in self._led_to] if len(names) > 1 else []
+        if len(names) > 1:
+            self.progress(0, 1, f"searching for counterexamples to {names[0]} and others")
+            seconds = min(self.options.search_seconds, self.options.glance, self.left)
+            self.search.look(names, seconds / 4 * len(names))
+
+    def _execution(self, property_: Property, fails: bool, refuted: bool) -> Reachable | NotReached:
+        if property_.name in self._led_to:
+            return self._led_to[property_.name]
+        self.progress(0, 1, f"searching for a counterexample to {property_.name}")
+        # What the user wants and a step breaks is worth more time than what the induction
+        # needs, and than what is only left unproved since it depends on something else.
+        share = 1.0 if fails and property_.kind != "invariant" else 0.25
+        seconds = min(self.options.search_seconds * share, self.options.glance, self.left)
+        if not refuted:
+            return self.search.find_violation(property_.name, seconds)
+        begun, left = time.monotonic(), max(0.0, self.beside) if fails else 0.0
+        found = self.search.find_violation(property_.name, min(seconds, left))
+        self.beside -= time.monotonic() - begun
+        return found
+
+
+def _no_numbers(model: Model) -> Finding:
+    """Return the finding that nothing was proved, since there are no numbers to prove it for."""
+    names = ", ".join(assumption.parameter for assumption in model.assumptions)
+    message = f"the assumptions about {names} are unsatisfiable, so every claim holds vacuously"
+    return Finding("error", "inconsistent", model.name, message, model.assumptions[0].span)
+
+
+def _key(task: Task) -> tuple[str, str, str | None]:
+    """Return what an obligation is known by among those of one model."""
+    obligation = task.obligation
+    action = obligation.action.name if obligation.action is not None else None
+    return obligation.kind, obligation.name, action
+
+
+def _size(answer: Answer) -> tuple[bool, int]:
+    size = sum(1 for formula in answer.task.formulas for _ in subterms(formula))
+    return answer.obligation.kind == "assertion", size
+
+
+def _settled(answer: Answer) -> Verdict:
+    """Return the verdict on an obligation that no small counterexample refutes."""
+    if isinstance(answer.outcome, Failed):
+        return Unknown(f"{answer.outcome.reason}, but no counterexample small enough to show")
+    return answer.outcome
+
+
+def _unproved(results: Iterable[ObligationResult]) -> set[str]:
+    """Return the names of what has an obligation that is not proved."""
+    return {r.obligation.name for r in results if not isinstance(r.verdict, Proved)}

@@ -1,0 +1,91 @@
+"""`explore`: explicit-state model checking of finite instances."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from time import monotonic
+
+from accordant.cache import default_directory
+from accordant.describe.explore import exploration, unchecked
+from accordant.document import runs
+from accordant.errors import UsageError
+from accordant.finite.integers import needs_range
+from accordant.frontend import Compiled, compile_within
+from accordant.model.system import Model
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.explicit import exhaustive
+from accordant.modelcheck.explicit.exhaustive import Exploration, ExploreOptions
+from accordant.modelcheck.scope import Scope, length_names, sized_sorts
+from accordant.native.engine import Progress
+from accordant.options.settings import ExploreSettings
+from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
+from accordant.pipeline.operations import with_operations
+from accordant.pipeline.saved_executions import save_executions as save
+from accordant.pipeline.sizes import instance_sizes
+
+_SECONDS = 60.0
+"""How long instances grow, if neither a time nor sizes are given."""
+
+
+def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Exploration:
+    """Check every reachable state of finite instances, the smallest first."""
+    one = compile_within(path, settings.time)
+    warnings = Warnings.of(one.warnings)
+    call.begin(one.model.name, warnings)
+    one, size, operations = with_operations(one, dict(settings.size))
+    sizes = instance_sizes(size, one.model)
+    options = ExploreOptions(
+        sizes,
+        settings.time if settings.time or sizes else _SECONDS,
+        int(settings.memory * 2**30),
+        symmetric=settings.symmetry,
+        saved=default_directory(),
+        resume=settings.resume,
+    )
+    found = _explored(one.model, options, settings.workers, call)
+    confirmed(one.model, found.found)
+    document = exploration(one, found, _status(one, found, sizes), operations)
+    call.report(document, Extras(one.source, warnings))
+    if settings.save_executions is not None and found.found is not None:
+        save(settings.save_executions, one, [(found.found.name, found.found)], call.warn)
+    if found.ending == "interrupted":  # the search has caught it in order to save its state
+        raise KeyboardInterrupt
+    return document
+
+
+def _explored(
+    model: Model, options: ExploreOptions, workers: str | None, call: Call
+) -> Exploration:
+    begun = monotonic()
+
+    def watch(scope: Scope, at: Progress) -> None:
+        rate = at.states / max(0.01, monotonic() - begun)
+        figures = f"depth {at.depth}, {rate:,.0f} per second, {at.memory / 2**30:.1f} GB"
+        call.advance(at.states, None, f"states with {scope.describe(model)}, {figures}")
+
+    if workers is None:
+        call.advance(0, None, "compiling")
+        return exhaustive.explore(model, options, watch)
+    if options.resume:
+        raise UsageError("--resume continues a local search, so it cannot be used with --workers")
+    from accordant.modelcheck.explicit.parallel import explore_shared
+
+    with worker_pool(workers) as pool:
+        assert pool is not None
+        return explore_shared(pool, model, options, lambda n: call.advance(n, None, "instances"))
+
+
+def _status(one: Compiled, found: Exploration, sizes: Mapping[str, int]) -> str:
+    if found.found is not None or found.is_vacuous:
+        return "vacuous" if found.found is None else "refuted"
+    model, path = one.model, one.source.path
+    growing = (
+        not sizes
+        and bool(sized_sorts(model) or needs_range(model) or length_names(model))
+        and found.ending != "interrupted"
+    )
+    complete = any(instance.complete and instance.states for instance in found.visited)
+    gap = unchecked(model, path, found)
+    holds = not gap and (found.ending == "done" or (growing and complete))
+    return "holds" if holds else "unknown"

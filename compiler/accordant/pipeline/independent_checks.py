@@ -1,0 +1,126 @@
+"""The two independent checks of a verification: the proof checker and the interpreter."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from accordant.cache import Cache
+from accordant.cache.store import Store
+from accordant.certify.writing import certify
+from accordant.describe.independent_checks import checker
+from accordant.document import proofs as doc
+from accordant.document.status import EXIT_CODES
+from accordant.errors import InternalError
+from accordant.frontend import Compiled
+from accordant.interrupts import interruptible
+from accordant.options.settings import VerifySettings
+from accordant.pipeline.calls import Call, processes
+from accordant.pipeline.certificates import missing, write_certificate
+from accordant.pipeline.interpreted import Interpreted, interpret, interpret_upgrade
+from accordant.proofcheck.certificate import Certificate, Refused
+from accordant.proofcheck.check import Options
+from accordant.proofcheck.whole import Checked
+from accordant.report.text import independent_checks as wording
+from accordant.verdict import Report
+
+if TYPE_CHECKING:
+    from accordant.pipeline.upgrade_verdicts import Checked as Upgrade
+
+
+class Contradicted(InternalError):
+    """The proof checker or the interpreter contradicts a verdict."""
+
+
+@dataclass(frozen=True, slots=True)
+class Rechecked:
+    """The certificate of what is proved, and the results of the `checks`."""
+
+    certificate: Certificate
+    checked: Checked
+    checks: doc.Checks
+
+
+def recheck(
+    one: Compiled, report: Report, upgrade: Upgrade | None, settings: VerifySettings, call: Call
+) -> Rechecked:
+    """Run the proof checker, and with `settings.check` the interpreter.
+
+    Raises `Contradicted`.
+    """
+    path, interpreted = one.source.path, None
+    with interruptible(give_up=None):
+        try:
+            certificate, checked = _certify(one, report, upgrade, settings, call)
+        except Refused as error:
+            reason = f"the proof checker refuses the prover's certificate: {error}"
+            raise Contradicted(wording.contradicted(path, reason)) from error
+        data = checker(checked)
+        if data.rejected:
+            raise Contradicted(wording.contradicted(path, wording.rejection(data)))
+        if settings.check:
+            call.advance(0, 1, "running the interpreter")
+            interpreted = interpret(one, report)
+            interpreted += Interpreted() if upgrade is None else interpret_upgrade(upgrade)
+            if interpreted.disagreement is not None:
+                raise Contradicted(wording.contradicted(path, interpreted.disagreement))
+    run = None if interpreted is None else _interpreter(interpreted)
+    return Rechecked(certificate, checked, doc.Checks(data, run))
+
+
+def _interpreter(found: Interpreted) -> doc.Interpreter:
+    return doc.Interpreter(
+        found.executions,
+        found.steps,
+        list(found.decided),
+        found.replayed,
+        [{"name": name, "reason": reason} for name, reason in found.undecided],
+    )
+
+
+def _certify(
+    one: Compiled, report: Report, upgrade: Upgrade | None, settings: VerifySettings, call: Call
+) -> tuple[Certificate, Checked]:
+    store = None if settings.cache is False else Store()
+    until, jobs = time.monotonic() + settings.timeout, processes(settings.jobs)
+    proved = []
+    for mode, attempt in upgrade.attempts.items() if upgrade else ():
+        if attempt.proved:
+            if attempt.induction is None:
+                raise Refused(f"it has no proof of the mode `{mode}`")
+            proved.append((attempt.composed, attempt.induction))
+    return certify(
+        one,
+        report,
+        Options(until, jobs, store.confirmed if store else None),
+        Cache(store.directory) if store else None,
+        list(zip(upgrade.plan.old, upgrade.old, strict=True)) if upgrade and proved else (),
+        proved,
+        lambda part, done, total: call.advance(done, total, f"checking the proof ({part})"),
+    )
+
+
+def with_checks(
+    document: doc.Verification,
+    one: Compiled,
+    report: Report,
+    upgrade: Upgrade | None,
+    settings: VerifySettings,
+    call: Call,
+) -> doc.Verification:
+    """Return a document with the checks that the settings ask for, and write its certificate."""
+    found = recheck(one, report, upgrade, settings, call)
+    check = found.checks
+    if settings.certificate is not None:
+        reason = missing(found.certificate, found.checked, one, upgrade is None or upgrade.safe)
+        if not reason:
+            write_certificate(settings.certificate, found.certificate)
+        check = replace(
+            check, certificate=doc.Certificate(str(settings.certificate), not reason, reason)
+        )
+    if not EXIT_CODES[document.status] and (doubt := wording.doubt(check)):
+        return replace(document, status="unknown", check=replace(check, doubt=doubt))
+    return replace(document, check=check)

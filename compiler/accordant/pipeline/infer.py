@@ -1,0 +1,102 @@
+"""`infer`: the inductive invariants that a spec's proof needs."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+from collections.abc import Sequence
+from functools import partial
+from pathlib import Path
+
+from msgspec import structs
+
+from accordant import library
+from accordant.cache import Cache, default_directory
+from accordant.deadline import budget
+from accordant.describe.infer import inference
+from accordant.diagnostics import Source
+from accordant.document.proofs import Inference
+from accordant.errors import UsageError
+from accordant.frontend import Compiled, compile_source, compile_within
+from accordant.inference.declaration import Declaration, text_of
+from accordant.inference.find import Found, Options
+from accordant.inference.portfolio import find_with_rivals
+from accordant.interrupts import interruptible
+from accordant.options.kinds import PathLike, path_of
+from accordant.options.settings import InferSettings
+from accordant.pipeline.calls import Call, Extras, Warnings, processes
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.lemmas import attempt_with, extended, keep, remembered, unfinished
+from accordant.pipeline.spec_file import replace_text
+from accordant.verdict import FactProved, Report
+
+_REPORT_SECONDS = 10.0
+"""Seconds that the search leaves for verifying its result."""
+
+
+def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
+    """Infer invariants. They count only once the verifier has proved the spec with them."""
+    time, jobs, path = settings.time, processes(settings.jobs), path_of("spec", spec, library.spec)
+    if settings.write and path != Path(spec):
+        raise UsageError(f"`{spec}` is bundled; copy it first: accordant library --copy {spec}")
+    one = compile_within(path, time)
+    one = dataclasses.replace(one, model=one.model.with_marks)
+    call.begin(one.model.name)
+    proofs = None if settings.cache is False else Cache(default_directory())
+    with budget(time), interruptible(give_up=None):
+        found = Found(remembered(one, proofs), True)
+        if not found.invariants:
+            searching = time - min(_REPORT_SECONDS, time / 20)
+            options = Options(searching, settings.seed, jobs, proofs, name=os.path.abspath(path))
+            found = find_with_rivals(one.model, options, jobs - 1, partial(call.advance, 0, 1))
+        again = VerifyOptions(
+            time, jobs, cache=proofs, search=False, instances=False, objects=False
+        )
+        if found.complete and (why := _objection(extended(one, found.invariants), again)):
+            found = Found(found.invariants, False, why)
+        if found.complete:
+            keep(one.model, found.invariants, proofs)
+        failed = None if found.complete else _failed(one, found, again, call)
+    document = inference(one, found, failed)
+    call.report(document, Extras(warnings=Warnings.of(one.warnings)))
+    if settings.write and found.invariants:
+        after = _placed(one, found.invariants)
+        compile_source(Source(one.source.path, after))  # never write what does not compile
+        replace_text(one.source, after)
+    return document
+
+
+def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> Report:
+    """Return the report on a spec with invariants that do not suffice."""
+    attempt = attempt_with(one, found, options, call.advance)
+    properties = tuple(
+        structs.replace(result, status="proved") if result.property.name in found.proved else result
+        for result in attempt.properties
+    )
+    return structs.replace(attempt, properties=properties, inferred=unfinished(one, found, attempt))
+
+
+def _objection(one: Compiled, options: VerifyOptions) -> str | None:
+    """Return why the ordinary verifier does not prove a spec; None if it does."""
+    report = verify(one.model, options)
+    if any(result.status != "proved" for result in report.properties):
+        return "the inferred invariants could not be proved again"
+    faults = [
+        f"{f.name} is not proved" for f in report.facts if not isinstance(f.verdict, FactProved)
+    ]
+    faults += [f.message for f in report.findings if f.severity == "error" or f.undecided]
+    return f"{faults[0]} (run `accordant verify` for details)" if faults else None
+
+
+def _placed(one: Compiled, invariants: Sequence[Declaration]) -> str:
+    """Return the spec's text with invariants after the last of its properties."""
+    lines = one.source.text.rstrip("\n").split("\n")
+    last = max((p.span.end_line for p in one.model.properties if p.span is not None), default=0)
+    at = last or len(lines)
+    while at < len(lines) and (not lines[at].strip() or lines[at][0].isspace()):
+        at += 1
+    head = "\n".join(lines[:at]).rstrip("\n")
+    rest = "\n".join(lines[at:])
+    title = "# Inductive invariants, inferred by `accordant infer`."
+    text = f"{head}\n\n\n{title}\n\n{text_of(invariants)}"
+    return f"{text}\n\n{rest}\n" if rest else text

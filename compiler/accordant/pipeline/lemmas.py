@@ -1,0 +1,452 @@
+"""The proof of a spec with inferred invariants, and the cache of these.
+
+An inferred invariant is a declaration of the language. The spec is compiled with it and verified
+like any other, so inference is not trusted.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence, Set
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from msgspec import structs
+
+from accordant.cache import Cache, key_of
+from accordant.deadline import Deadline, time_left, unless
+from accordant.describe.infer import unfinished_notes
+from accordant.diagnostics import Source, SpecError
+from accordant.finite.successors import apply
+from accordant.frontend import Compiled, compile_source
+from accordant.inference.declaration import Declaration, claims, text_of
+from accordant.inference.printing.spec_names import spec_words
+from accordant.model.history import invariant_name
+from accordant.model.system import Model
+from accordant.modelcheck.background import Beside
+from accordant.modelcheck.confirm import confirm_step, confirmed
+from accordant.modelcheck.needs import counterexample_sizes
+from accordant.pipeline.claims import Progress, VerifyOptions, verify
+from accordant.prove.linearizable import Tell, with_objects
+from accordant.prove.unfinished import report_in_time
+from accordant.verdict import (
+    Counterexample,
+    FactResult,
+    Inferred,
+    NotReached,
+    Obligation,
+    ObligationResult,
+    PropertyResult,
+    Proved,
+    Reachable,
+    Refuted,
+    Report,
+    Result,
+    Unknown,
+    report_so_far,
+)
+
+if TYPE_CHECKING:
+    from accordant.inference.find import Found
+
+_ONE = (
+    r"(#[^\r\n]*\n)?((invariant|fact) {name}:|(history|definition) {name}[(:])"
+    r"[^\r\n]*\n( [^\r\n]*\n)*"
+)
+"""One declaration, and nothing else."""
+
+INFER_SECONDS = 240.0
+"""Seconds for which invariants are looked for if only the search for executions is limited."""
+
+_RESERVE = 0.1
+"""The share of the time limit that is kept for checking what the searches have found."""
+
+_SEED_STEP = 100_000
+"""The distance between the seeds of attempts; those of the portfolio's workers lie between."""
+
+_FIRST_SEARCH = 2.0
+"""Seconds for which executions are looked for before invariants are, for all properties."""
+
+_LEAST = 1.0
+"""Seconds without which the search for invariants does not begin."""
+
+_ATTEMPT_SECONDS = 60.0
+"""Seconds at most for verifying a spec with the lemmas of a search that failed."""
+
+
+def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
+    """Return the spec as it is with some invariants more; these have no place in its file.
+
+    Raises `ValueError` unless each is one invariant, fact, history or definition: other text could
+    change its claims. So could a name that the spec uses, such as that of a built-in function.
+    """
+    _check_single(invariants)
+    auxiliary = [declaration.name for declaration in invariants if declaration.is_auxiliary]
+    texts = (source.text for source in (one.source, *one.protocol.imports))
+    if auxiliary and (clashes := spec_words(one.model, *texts) & {*auxiliary}):
+        raise ValueError(f"the spec already uses the name {min(clashes)}")
+    text = f"{one.source.text.rstrip()}\n\n{text_of(invariants)}"
+    more = compile_source(Source(one.source.path, text), one.protocol.imports)
+    names = {*_claim_names(invariants)}
+    asked = names | {p.name for p in one.model.properties}  # the marks' only if `one` has it
+    supports = dict(zip(_claim_names(invariants), (d.supports for d in invariants), strict=True))
+    properties = tuple(
+        structs.replace(p, span=None, supports=supports.get(p.name, ())) if p.name in names else p
+        for p in more.model.with_marks.properties
+        if p.name in asked
+    )
+    wanted = {scenario.name for scenario in one.model.scenarios}
+    scenarios = tuple(scenario for scenario in more.model.scenarios if scenario.name in wanted)
+    facts = tuple(structs.replace(f, span=None) if f.name in names else f for f in more.model.facts)
+    model = structs.replace(more.model, properties=properties, facts=facts, scenarios=scenarios)
+    return Compiled(one.source, one.protocol, model, one.warnings)
+
+
+def _claim_names(declarations: Sequence[Declaration]) -> tuple[str, ...]:
+    """Return the names that the properties and facts of declarations have in the model."""
+    return tuple(invariant_name(d.name) if d.is_auxiliary else d.name for d in declarations)
+
+
+def _check_single(invariants: Sequence[Declaration]) -> None:
+    for declaration in invariants:
+        if not re.fullmatch(_ONE.format(name=re.escape(declaration.name)), declaration.text):
+            raise ValueError(f"{declaration.name} is not one invariant")
+
+
+# --- what is remembered -------------------------------------------------------------------------
+
+
+def remembered(one: Compiled, cache: Cache | None) -> tuple[Declaration, ...]:
+    """Return the invariants that were found for a spec before, if it compiles with them."""
+    for found in stored(one.model, cache):
+        with suppress(SpecError, ValueError):
+            extended(one, found)
+            return found
+    return ()
+
+
+def stored(model: Model, cache: Cache | None) -> Iterator[tuple[Declaration, ...]]:
+    """Yield the sets of invariants that are remembered for a model."""
+    for entries in () if cache is None else cache.near(_key(model)):
+        with suppress(ValueError):
+            parts = sorted(entry.split("/", 2) for entry in entries)
+            found = tuple(Declaration(name, text) for _, name, text in parts)
+            _check_single(found)
+            yield found
+
+
+def keep(model: Model, invariants: Sequence[Declaration], cache: Cache | None) -> None:
+    """Remember the invariants of a model."""
+    if cache is not None and invariants:
+        numbered = enumerate(invariants)
+        cache.store(_key(model), (f"{i:04}/{d.name}/{d.text}" for i, d in numbered))
+
+
+def _key(model: Model) -> str:
+    return key_of("inferred invariants", model.without_instances)
+
+
+# --- the proof with them ------------------------------------------------------------------------
+
+
+def verify_with_found(
+    one: Compiled,
+    options: VerifyOptions,
+    progress: Progress,
+    seconds: float,
+    on_verdict: Callable[[Result], None] = lambda result: None,
+) -> Report:
+    """Verify a spec; where its own invariants do not suffice, with those that are found.
+
+    Those that were found before are used at once. What an execution refutes needs none, so there is
+    a quick look for one first. For what is neither proved nor refuted then, invariants are looked
+    for, so many `seconds` at most, and executions beside that, as long as the options say. What is
+    found first ends the other search. Inference that gives up early starts again with another seed.
+    """
+    if one.model.linearizabilities and options.objects:
+
+        def rest(
+            model: Model, inner: VerifyOptions, progress: Progress, on_verdict: Tell
+        ) -> Report:
+            return verify_with_found(
+                replace(one, model=model), inner, progress, seconds, on_verdict
+            )
+
+        return with_objects(one.model, options, progress, on_verdict, rest)
+    start, options = time.monotonic(), replace(options, advisor=_advice)
+
+    def work(progress: Progress, on_verdict: Callable[[Result], None]) -> Report:
+        return _verify_with_found(one, options, progress, seconds, on_verdict)
+
+    report = report_in_time(one.model, options.timeout, options.only, progress, on_verdict, work)
+    return structs.replace(report, seconds=time.monotonic() - start)
+
+
+def _advice(
+    model: Model, obligations: Sequence[Obligation], seconds: float
+) -> Mapping[Obligation, set[str]]:
+    from accordant.inference.advisor import needs
+
+    return needs(model, obligations, seconds)
+
+
+def _verify_with_found(
+    one: Compiled,
+    options: VerifyOptions,
+    progress: Progress,
+    seconds: float,
+    on_verdict: Callable[[Result], None],
+) -> Report:
+    wanted = sum(p.kind == "safety" for p in one.model.properties)
+    if options.only or not (wanted or any(action.assertions for action in one.model.actions)):
+        return verify(one.model, options, progress, on_verdict)
+    known = remembered(one, options.cache) if seconds >= _LEAST else ()
+    if known:
+        report = _verify_with(one, known, options, progress)
+        if _is_proved(report):
+            return _report_rest(report, on_verdict)
+    waiting = _Waiting(on_verdict)
+    quick = options
+    if seconds >= _LEAST:
+        quick = replace(options, glance=max(_LEAST, _FIRST_SEARCH / max(1, wanted)))
+    report = verify(one.model, quick, progress, waiting)
+    inferred = Inferred()
+    usable = time_left() - min(_RESERVE * options.timeout, time_left() / 2)
+    seconds = min(seconds, usable)
+    unproved = [result for result in report.properties if result.status == "unknown"]
+    if unproved and report.status not in ("refuted", "vacuous") and seconds >= _LEAST:
+        names = [result.property.name for result in unproved if result.execution is not None]
+        searching = min(usable, max(options.search_seconds, seconds if options.endless else 0))
+        until = Deadline(min(time_left(), searching + _LEAST))  # for the search's last answers
+        hints = counterexample_sizes(one.model, report.obligations)
+        with Beside(one.model, names, searching, hints, options.endless) as search:
+            open_ = {result.property.name for result in unproved}
+            found = _attempts(one, options, search, progress, seconds, open_)
+            if found is not None and (found.complete or open_ <= {*found.proved}):
+                complete = _verify_with(one, found.invariants, options, progress)
+                if _is_proved(complete):
+                    keep(one.model, found.invariants, options.cache)
+                    return _report_rest(complete, on_verdict, waiting.reported)
+            if found is not None:
+                report = _with_some_proved(one, found, report, options, progress)
+                inferred = report.inferred
+                progress(0, 1, "searching for a counterexample to the unproved properties")
+                search.wait(until.remaining)
+            report = _with_answers(report, search.answers)
+        inferred = Inferred() if report.status == "refuted" else inferred
+    return _report_rest(structs.replace(report, inferred=inferred), on_verdict, waiting.reported)
+
+
+def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: Progress) -> Report:
+    """Return the report on a spec with the lemmas of a search that did not complete the proof.
+
+    It has their unsat cores, and minimal counterexamples to induction that satisfy them all. If
+    there is no time for that, it has only the step at which the search stopped.
+    """
+    seconds = min(_ATTEMPT_SECONDS, 0.8 * time_left())
+    if seconds >= _LEAST:
+        chosen = replace(options, timeout=seconds, search=False, instances=False, vacuity=False)
+        report = _verify_with(one, found.invariants, chosen, progress)
+    else:
+        unknown = [PropertyResult(p, "unknown", None, fails=True) for p in one.model.properties]
+        report = report_so_far(one.model, unknown)
+    refuted = any(isinstance(result.verdict, Refuted) for result in report.obligations)
+    if refuted or found.open is None or found.open.step is None or _is_proved(report):
+        return report
+    step, before = found.open.step, found.open.before
+    if any(assertion.name == found.broken for assertion in step.action.assertions):
+        obligation, after = Obligation("assertion", found.broken, step.action), None
+    else:
+        obligation = Obligation("preserved", found.broken, step.action)
+        after = apply(one.model, step.action, before, step.arguments)
+    confirm_step(one.model, before, step, after)
+    stopped = ObligationResult(obligation, Refuted(Counterexample(before, step, after)), 0.0)
+    others = (r for r in report.obligations if _about(r) != _about(stopped))
+    return structs.replace(report, obligations=(stopped, *others))
+
+
+def unfinished(one: Compiled, found: Found, attempt: Report) -> Inferred:
+    """Return what is reported of a search that did not complete the proof."""
+    return Inferred(
+        notes=unfinished_notes(one, replace(found, open=None)),
+        reason=found.reason or "the prover gave up",
+        attempt=attempt,
+        lemmas=tuple((d.name, d.text) for d in found.invariants),
+    )
+
+
+def _with_some_proved(
+    one: Compiled, found: Found, report: Report, options: VerifyOptions, progress: Progress
+) -> Report:
+    """Return the report with the claims proved for which the inferred invariants suffice."""
+    if not found.invariants:
+        return structs.replace(report, inferred=unfinished(one, found, report))
+    open_ = [r.property.name for r in report.properties if r.status == "unknown"]
+    chosen = replace(options, only=(*open_, *(d.name for d in claims(found.invariants))))
+    attempt = attempt_with(one, found, chosen, progress)
+    report = structs.replace(report, inferred=unfinished(one, found, attempt))
+    again = {r.property.name: r for r in attempt.properties if r.property.name in open_}
+    if all(name in again and again[name].status == "proved" for name in open_):
+        return report  # the attempt was not checked for vacuity, so it completes no proof
+    decided = {_about(r): r for r in attempt.obligations if not isinstance(r.verdict, Unknown)}
+    obligations = tuple(
+        decided.get(_about(r), r) if r.obligation.name in again else r for r in report.obligations
+    )
+    failing = {r.obligation.name for r in obligations if not isinstance(r.verdict, Proved)}
+
+    def merged(old: PropertyResult) -> PropertyResult:
+        new = again.get(old.property.name)
+        if new is None:
+            return old
+        own = tuple(name for name in new.leans_on if name not in attempt.inferred.names)
+        if new.status == "proved":
+            return structs.replace(new, leans_on=own)
+        return structs.replace(
+            old, leans_on=own or old.leans_on, fails=old.property.name in failing
+        )
+
+    properties = tuple(map(merged, report.properties))
+    return structs.replace(report, properties=properties, obligations=obligations)
+
+
+def _about(result: ObligationResult) -> tuple[str, str, str | None]:
+    obligation = result.obligation
+    return obligation.kind, obligation.name, obligation.action.name if obligation.action else None
+
+
+def _is_proved(report: Report) -> bool:
+    """Whether all properties are proved; what else the report says is no matter of invariants."""
+    return all(result.status == "proved" for result in report.properties)
+
+
+def _with_answers(report: Report, answers: Mapping[str, Reachable | NotReached]) -> Report:
+    """Return a report with what a longer search for executions has found of what is not proved."""
+    properties = tuple(
+        structs.replace(
+            result,
+            status="refuted" if isinstance(answer, Reachable) else result.status,
+            execution=confirmed(report.model, answer),
+        )
+        if result.status == "unknown" and answer is not None
+        else result
+        for result in report.properties
+        for answer in (answers.get(result.property.name),)
+    )
+    return structs.replace(report, properties=properties)
+
+
+def _attempts(
+    one: Compiled,
+    options: VerifyOptions,
+    search: Beside,
+    progress: Progress,
+    seconds: float,
+    wanted: Set[str],
+) -> Found | None:
+    """Infer with one seed after another while `search` runs; return the best result.
+
+    Which lemmas come first is a matter of luck, and some lead nowhere. See also `find_beside`.
+    """
+    deadline = Deadline(seconds)
+    best = find_beside(one, options, search, progress, seconds)
+    first = max(_LEAST, seconds - deadline.remaining)
+    while best is not None and not (best.complete or wanted <= {*best.proved}):
+        if search.has_ended or deadline.remaining < first:
+            break
+        # The cache would make it start from the lemmas that have led nowhere.
+        options = replace(options, seed=options.seed + _SEED_STEP, cache=None)
+        found = find_beside(one, options, search, progress, deadline.remaining)
+        if found is None or found.complete or len(found.proved) > len(best.proved):
+            best = found
+    return best
+
+
+class _Refuted(Exception):
+    """An execution that breaks a claim was found meanwhile, so no invariant is needed."""
+
+
+def find_beside(
+    one: Compiled, options: VerifyOptions, search: Beside, progress: Progress, seconds: float
+) -> Found | None:
+    """Infer invariants; return None as soon as `search` has a counterexample."""
+    checked = _until_found(search, progress)  # for where inference cannot be interrupted
+    try:
+        return unless(search.found, lambda: _find(one, options, checked, seconds))
+    except _Refuted:
+        return None
+
+
+def _until_found(search: Beside, progress: Progress) -> Progress:
+    """Return a progress that ends the work it is about when the search has found something."""
+
+    def checked(done: int, total: int, text: str) -> None:
+        progress(done, total, text)
+        if search.has_found:
+            raise _Refuted
+
+    return checked
+
+
+class _Waiting:
+    """Reports verdicts until one comes that invariants may still change."""
+
+    def __init__(self, on_verdict: Callable[[Result], None]) -> None:
+        self._on_verdict = on_verdict
+        self._waits = False
+        self.reported: set[object] = set()
+
+    def __call__(self, result: Result) -> None:
+        # With inferred invariants more is said of a safety property that is proved already.
+        self._waits |= isinstance(result, PropertyResult)
+        if not self._waits:
+            self._on_verdict(result)
+            self.reported.add(_name(result))
+
+
+def _report_rest(
+    report: Report, on_verdict: Callable[[Result], None], reported: Collection[object] = ()
+) -> Report:
+    """Report the verdicts that were not reported yet; return the report."""
+    for result in report.results:
+        if _name(result) not in reported:
+            on_verdict(result)
+    return report
+
+
+def _name(result: Result) -> object:
+    """Return what a verdict is about."""
+    return (result.kind, result.name) if isinstance(result, FactResult) else id(result)
+
+
+def _find(one: Compiled, options: VerifyOptions, progress: Progress, seconds: float) -> Found:
+    from accordant.inference.find import Options
+    from accordant.inference.portfolio import find_with_rivals
+
+    name = os.path.abspath(one.source.path)
+    chosen = Options(seconds, options.seed, options.jobs, options.cache, name=name)
+    # One processor looks for executions; if there is no other, the portfolio waits for it.
+    others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
+    return find_with_rivals(one.model, chosen, others, lambda text: progress(0, 1, text), busy)
+
+
+def _verify_with(
+    one: Compiled, invariants: Sequence[Declaration], options: VerifyOptions, progress: Progress
+) -> Report:
+    """Verify a spec with some invariants more, like any other."""
+    report = verify(extended(one, invariants).model, options, progress)
+    names = tuple(declaration.name for declaration in claims(invariants))
+    count = sum(property_.name in names for property_ in report.model.properties)
+    there = {property_.name for property_ in report.model.properties}
+    names += tuple(n for n in _claim_names(invariants) if n in there and n not in names)
+    properties = tuple(
+        structs.replace(result, found=count)
+        if result.property.kind == "safety" and result.status == "proved"
+        else result
+        for result in report.properties
+    )
+    lemmas = tuple((declaration.name, declaration.text) for declaration in invariants)
+    inferred = Inferred(names, (), text_of(invariants), lemmas=lemmas)
+    return structs.replace(report, properties=properties, inferred=inferred)

@@ -1,0 +1,38 @@
+"""`accordant.load`: generated modules, from a file or straight from a compiled spec."""
+
+from __future__ import annotations
+
+import tempfile
+from pathlib import Path
+from types import ModuleType
+from typing import TYPE_CHECKING, Any
+
+from accordant_runtime.contract import Module
+from accordant_runtime.load import load as load_file
+
+from accordant import library
+from accordant.options.kinds import PathLike, path_of
+
+if TYPE_CHECKING:
+    from accordant.check import checked
+
+
+def load(module: PathLike | ModuleType) -> Any:
+    """Import a generated module by its path or bundled name. Raises `LoadError`.
+
+    Its classes depend on the spec; import it normally to have them type-checked.
+    """
+    if isinstance(module, ModuleType):
+        return load_file(module)
+    return load_file(path_of("module", module, library.module))
+
+
+def module_of(protocol: checked.Protocol) -> Module:
+    """Emit the protocol and load it; nothing is left on disk."""
+    from accordant.emit import emit
+
+    text = emit(protocol, spec_path=Path(protocol.source.path).name, proved=False)
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory) / "module.py"
+        path.write_text(text)
+        return load_file(path)

@@ -1,0 +1,116 @@
+"""The report on one spec: its proof with inference and searches, then what the options add."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from accordant.cache import Cache, default_directory
+from accordant.deadline import OutOfTime, budget, limited
+from accordant.frontend import Compiled
+from accordant.interrupts import interruptible
+from accordant.options.settings import VerifySettings
+from accordant.pipeline.calls import Call, processes
+from accordant.pipeline.claims import VerifyOptions, names_of
+from accordant.pipeline.delays import with_delays
+from accordant.pipeline.lemmas import INFER_SECONDS, verify_with_found
+from accordant.pipeline.sizes import checked_sizes
+from accordant.prove.unfinished import out_of_time
+from accordant.verdict import Report, Result
+
+if TYPE_CHECKING:
+    from accordant_common.workers.pool import Crew
+
+_PROFILE_SECONDS = 20.0
+"""How long proving the slowest obligations again may take, however little time is left."""
+
+
+def prove(
+    one: Compiled,
+    settings: VerifySettings,
+    pool: Crew | None,
+    call: Call,
+    on_verdict: Callable[[Result], None] = lambda result: None,
+    *,
+    search: bool = True,
+) -> Report:
+    """Verify one spec. Without `search`, no counterexamples are looked for."""
+    only = tuple(name for name in settings.only if name in names_of(one.model))
+    options = options_of(settings, pool, only, search)
+    options = dataclasses.replace(options, sizes=checked_sizes(one.model, settings))
+    with interruptible(give_up=None):
+        with budget(settings.timeout) as deadline:
+            seconds = infer_seconds(settings, settings.timeout)
+            report = verify_with_found(one, options, call.advance, seconds, on_verdict)
+            if not options.only or report.rests_on:
+                call.advance(1, 1, "checking the delays against the assumptions")
+                report = with_delays(report, one, options.cache)
+        late = report.status == "unknown" and deadline.remaining <= 0
+        if late and all(finding.kind != "out_of_time" for finding in report.findings):
+            report = out_of_time(report, "raise it with --timeout")
+        if options.only and settings.infer and report.status == "not inductive":
+            note = "Invariants are not inferred with --only; verify the whole spec to infer them."
+            report = replace(report, inferred=replace(report.inferred, notes=(note,)))
+        return _with_more(report, settings, partial(call.advance, 0, 1))
+
+
+def options_of(
+    settings: VerifySettings, pool: Crew | None, only: tuple[str, ...] = (), search: bool = True
+) -> VerifyOptions:
+    """Return the prover's options."""
+    cached = settings.cache is not False and not settings.profile
+    directory = default_directory() if isinstance(settings.cache, bool) else settings.cache
+    return VerifyOptions(
+        timeout=settings.timeout,
+        jobs=processes(settings.jobs),
+        seed=settings.seed,
+        only=only,
+        cache=Cache(directory) if cached else None,
+        search=search,
+        search_seconds=_search_seconds(settings),
+        endless=settings.search is None,
+        crew=pool,
+        liveness_states=settings.liveness_states,
+    )
+
+
+def _with_more(report: Report, options: VerifySettings, progress: Callable[[str], None]) -> Report:
+    """Return the report with a profile and further counterexamples, if they are asked for."""
+    if options.profile:
+        from accordant.prove.profile import profile
+
+        progress("profiling the slowest obligations")
+        left = max(_PROFILE_SECONDS, options.timeout - report.seconds)
+        with suppress(OutOfTime):
+            again = partial(profile, report.model, report.obligations, left, options.seed)
+            report = replace(report, profile=limited(left, again))
+    if options.counterexamples > 1:
+        from accordant.pipeline.alternatives import with_others
+
+        left = max(0.0, options.timeout - report.seconds)
+        seconds = min(_search_seconds(options), left)
+        try:
+            others = partial(with_others, report, options.counterexamples, seconds, progress)
+            report = limited(left, others)
+        except OutOfTime:
+            report = out_of_time(report, "looking for further counterexamples")
+    return report
+
+
+def _search_seconds(settings: VerifySettings) -> float:
+    return settings.search or VerifyOptions().search_seconds
+
+
+def infer_seconds(options: VerifySettings, unlimited: float = INFER_SECONDS) -> float:
+    """Return how long inference may take; `unlimited` if no option limits it."""
+    if not options.infer:
+        return 0.0
+    if options.infer_time is not None or options.search is None:
+        return options.infer_time or unlimited
+    hurried = options.search < VerifyOptions().search_seconds
+    return options.search if hurried else max(options.search, INFER_SECONDS)

@@ -1,0 +1,201 @@
+"""`simulate`: a generated module in the deterministic simulator."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from itertools import islice
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from accordant_runtime.codec import Json
+from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.host.config import ConfigError
+from accordant_runtime.load import LoadError, load, locate
+from accordant_runtime.membership import ClusterError, by_role, make_cluster, parameters
+from accordant_runtime.schedule import Schedule
+from accordant_runtime.simulation.faults import PRESETS
+from accordant_runtime.simulation.mixed import mixture_of
+
+from accordant.conformance import CheckingError
+from accordant.conformance.coverage import unfired
+from accordant.deadline import limited
+from accordant.describe.common import header
+from accordant.describe.simulate import run_again, simulation
+from accordant.document import runs
+from accordant.document.status import UNFINISHED
+from accordant.errors import UsageError
+from accordant.frontend import Compiled, compile_file, compile_spec_of
+from accordant.model.system import Model
+from accordant.options.kinds import path_of, sizes_of
+from accordant.options.settings import Mode, SimulateSettings
+from accordant.pipeline.calls import Call, Extras, processes, worker_pool
+from accordant.pipeline.constants import constants_of
+from accordant.pipeline.replay import run_schedule, save_schedule
+from accordant.report.html.document import Execution
+from accordant.report.text.plurals import plural
+from accordant.testing.campaign import (
+    CampaignError,
+    CampaignResult,
+    Failure,
+    Plan,
+    Progress,
+    recorded,
+    reproduce,
+    run_campaign,
+)
+from accordant.testing.model_based.connection import PlayError
+
+if TYPE_CHECKING:
+    from accordant.pipeline.mixed_versions import Mixed
+
+_CHOICES = 32
+"""How many different constants seeds have, where not all are allowed."""
+
+_CHOOSING = 10.0
+"""Seconds that may go into finding them."""
+
+
+def simulate(given: Path, settings: SimulateSettings, call: Call) -> runs.Run:
+    """Run a generated module under faults, and check every step against the spec's model."""
+    work = partial(_simulate, locate(given), settings, call)
+    try:
+        return work() if settings.timeout is None else limited(settings.timeout, work)
+    except CheckingError as error:
+        advice = "" if settings.play else ", or run without checks with --check off"
+        raise UsageError(f"{error}{advice}") from None
+    except (LoadError, ClusterError, ConfigError, CampaignError, PlayError) as error:
+        raise UsageError(str(error)) from None
+
+
+def _simulate(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
+    check, replay, test = settings.check, settings.replay, None
+    if not (replay is None or isinstance(replay, Schedule)):
+        replay = path_of("replay", replay)
+    one: Compiled | None = None
+    if settings.previous or settings.mode:
+        mixed = _mixed(path, settings.spec, settings.previous, settings.mode, replay)
+        code, file, named = mixed.module, mixed.path, f"{path} {mixed.arguments}"
+        one = None if check == "off" else mixed.composed
+        call.begin(code.PROTOCOL)
+    else:
+        code, file, named = load(path), path, str(path)
+        call.begin(code.PROTOCOL)
+        if check != "off":
+            advice = "restore the spec" if settings.play else "run without checks with --check off"
+            one = compile_spec_of(code, path, settings.spec, advice)
+    if settings.play is not None:
+        from accordant.pipeline.play import ModelBasedTest
+
+        assert one is not None
+        test = ModelBasedTest(call, code, path, one.model, settings.play, settings)
+        if replay is not None:
+            return test.replay(replay)
+    if replay is not None:
+        return run_schedule(code, path, one, replay, "end" if check == "end" else "every", call)
+    sizes = sizes_of("--nodes", settings.nodes)
+    plan = Plan(
+        module=str(file),
+        sizes=sizes,
+        constants=constants_of(code, sizes, settings.constants),
+        choices=() if one is None else _choices(code, one.model, sizes),
+        seeds=settings.seeds,
+        first_seed=settings.first_seed,
+        steps=settings.steps,
+        faults=PRESETS["default" if settings.faults == "all" else "none"],
+        model=None if one is None else one.model,
+        check=check,
+        jobs=processes(settings.jobs),
+        invariants=not settings.safety_only,
+    )
+    if test is not None:
+        return test.campaign(plan, settings.save)
+    with worker_pool(settings.workers) as pool:
+        result = run_campaign(plan, partial(_advance, call, code, path), pool)
+    broken = _broken(code, plan.model, plan, result)
+    violation, seed = (None, None) if broken is None else (broken.violation, broken.seed)
+    shrunk = broken.reproduced.shrunk.schedule if broken and broken.reproduced else None
+    saved = None if shrunk is None else save_schedule(code, shrunk, settings.save, seed, call)
+    status = "violation" if broken else "no violation" if result.handled else "nothing checked"
+    unchecked = _unchecked(code, plan.model, result) if status == "no violation" else {}
+    status = "unknown" if unchecked else status
+    document = simulation(code, path, plan, result, status, broken, unchecked, saved, named)
+    objects = {"violation": violation, "seed": seed, "schedule": shrunk}
+    steps = partial(_steps, code, plan, broken)
+    call.report(document, Extras(one.source if one else None, steps=steps, objects=objects))
+    return document
+
+
+def _mixed(
+    path: Path,
+    spec: Path | None,
+    old: tuple[Path, ...],
+    mode: Mode | None,
+    replay: Path | Schedule | None,
+) -> Mixed:
+    """Return the module that runs the versions `old` and the module or spec at `path`."""
+    from accordant.pipeline.mixed_versions import for_simulation, upgrade_of
+
+    if path.suffix == ".accord":
+        return for_simulation(upgrade_of(compile_file(path), old, mode), None, replay)
+    built = load(path)
+    new = compile_spec_of(built, path, spec, "give the spec in place of the module")
+    return for_simulation(upgrade_of(new, old, mode), built, replay)
+
+
+def _advance(call: Call, module: Module, path: Path, state: Progress) -> None:
+    call.advance(state.done, state.seeds, plural(state.steps, "step"))
+    about = header(path, module.PROTOCOL, UNFINISHED)
+    running = runs.Running(**about, done=state.done, seeds=state.seeds, steps=state.steps)
+    call.report(running, Extras())
+
+
+def _unchecked(module: Module, model: Model | None, result: CampaignResult) -> dict[str, str]:
+    """Return what could not have failed in any seed, by name, each with the reason."""
+    found = unfired(result.timeouts) | ({} if model is None else result.coverage.unchecked(model))
+    if mixture_of(module) is not None and not result.faults.get("upgrades"):
+        found["the upgrade"] = "no node changed its version"
+    return found
+
+
+def _broken(
+    module: Module, model: Model | None, plan: Plan, result: CampaignResult
+) -> Failure | None:
+    """Return the first violation with the shortest way to it that is soon found."""
+    from accordant.pipeline.model_search import missed, shortened
+
+    found = result.first
+    if found is None:
+        reproduced = None if model is None else missed(module, model, plan, result)
+        return None if reproduced is None else Failure(None, reproduced.violation, reproduced)
+    reproduced = reproduce(plan, found.seed)
+    if reproduced is not None and model is not None:
+        reproduced = shortened(module, model, plan, reproduced)
+    return Failure(found.seed, found.violation, reproduced)
+
+
+def _steps(module: Module, plan: Plan, broken: Failure | None) -> Execution | None:
+    """Return the execution for a page: that of the violation, or else of the first seed."""
+    if broken is not None and (found := broken.reproduced) is not None:
+        return run_again(plan.model, module, found.shrunk.schedule, "", found.violation)
+    if broken is None and (schedule := recorded(plan, plan.first_seed)) is not None:
+        return run_again(plan.model, module, schedule, f"Seed {plan.first_seed}", None)
+    return None
+
+
+def _choices(
+    module: Module, model: Model, sizes: Mapping[str, int]
+) -> tuple[dict[NodeId, dict[str, Json]], ...]:
+    """Return constants of which the spec's assumptions hold, if these speak of constants."""
+    from accordant.modelcheck.constants import fitting
+    from accordant.pipeline.schedules import constants_of as encoded
+
+    cluster = make_cluster(module, sizes)
+    members = by_role(module, cluster)
+    totals = {role: len(ids) for role, ids in members.items()}
+    states = fitting(model, totals, parameters(module, cluster), _CHOOSING)
+    choices = tuple(encoded(model, state, module, members) for state in islice(states, _CHOICES))
+    for change in mixture.changes if (mixture := mixture_of(module)) else ():
+        for constants in (constants for choice in choices for constants in choice.values()):
+            constants.pop(change.born, None)  # the simulator chooses the first versions
+    return choices

@@ -1,0 +1,199 @@
+"""`verify --from`: prove each version, then each mode of the upgrade."""
+
+from __future__ import annotations
+
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from msgspec import structs
+
+from accordant.deadline import OutOfTime, budget, limited, time_left
+from accordant.describe.upgrade import labels, upgrade_execution
+from accordant.describe.verify import verification
+from accordant.diagnostics import Source
+from accordant.document.proofs import Upgrade, UpgradeMode, Verification, Version
+from accordant.document.status import EXIT_CODES
+from accordant.frontend import Compiled, compile_source
+from accordant.interrupts import interruptible
+from accordant.options.settings import Mode, VerifySettings
+from accordant.pipeline.calls import Call
+from accordant.pipeline.lemmas import verify_with_found
+from accordant.pipeline.proof import (
+    infer_seconds,
+    options_of,
+    prove,
+)
+from accordant.pipeline.sizes import checked_sizes
+from accordant.pipeline.upgrade_plan import Plan
+from accordant.pipeline.upgrade_proof import attempt
+from accordant.pipeline.upgrade_verdicts import Checked
+from accordant.prove.options import VerifyOptions
+from accordant.upgrade import Incompatible, compose
+from accordant.upgrade.deployment import limits
+from accordant.verdict import Reachable, Report
+
+if TYPE_CHECKING:
+    from accordant_common.workers.pool import Crew
+
+_ROLLING_SHARE = 0.7
+"""How much of the time goes into rolling, when a full stop may have to be checked afterwards."""
+
+
+def check_upgrade(
+    plan: Plan,
+    settings: VerifySettings,
+    pool: Crew | None,
+    call: Call,
+    *,
+    search: bool = True,
+    first: Callable[[VerifySettings, Crew | None], Report] | None = None,
+) -> Checked:
+    """Verify an upgrade. Without `search`, no counterexample to the new version is looked for.
+
+    `first` verifies the new version by itself, in place of `prove`.
+    """
+    start, first = time.monotonic(), first or partial(prove, plan.new, call=call, search=search)
+    with _with_cache(settings) as cached, interruptible(give_up=None), budget(settings.timeout):
+        checked = Checked(plan, first(cached, pool))
+        status, sizes = checked.new.status, checked_sizes(plan.new.model, settings)
+        if status == "nothing claimed" or not EXIT_CODES[status] or checked.new.open_claims:
+            options = replace(options_of(cached, pool), instances=False, sizes=sizes)
+            _check(checked, cached, options, call)
+    checked.seconds = time.monotonic() - start
+    return checked
+
+
+@contextmanager
+def _with_cache(settings: VerifySettings) -> Iterator[VerifySettings]:
+    """Let the proofs of one run share their obligations, even if nothing is to be kept."""
+    if settings.cache is not False:
+        yield settings
+        return
+    with tempfile.TemporaryDirectory() as directory:
+        yield replace(settings, cache=Path(directory))
+
+
+def _check(checked: Checked, settings: VerifySettings, options: VerifyOptions, call: Call) -> None:
+    plan, seconds = checked.plan, infer_seconds(settings)
+    for index, one in enumerate(plan.old):
+        marked = any(claim.marks for claim in one.model.linearizabilities)  # lemmas may need them
+        alone = replace(options, objects=marked, vacuity=False, sizes=())
+        checked.old.append(verify_with_found(one, alone, call.advance, seconds))
+        if (execution := _forbidden(checked.old[-1], checked.new)) is not None:
+            checked.unsafe = index, execution
+            return
+    old = [_with_inferred(one, report) for one, report in zip(plan.old, checked.old, strict=True)]
+    new = _with_inferred(plan.new, checked.new)
+
+    def rolls(index: int) -> bool:
+        """Whether an earlier upgrade can have been rolled, which nodes allow only with a proof."""
+        try:
+            pair = limited(None, partial(compose, [old[index]], old[index + 1], "rolling"))
+        except Incompatible:
+            return False
+        return (
+            attempt(pair, replace(options, objects=False), seconds, call.advance).execution is None
+        )
+
+    def earlier(mode: Mode) -> Iterator[Mode]:
+        for index, declared in enumerate(plan.earlier):
+            stop = declared == "stop" or (mode == "stop" and not declared and not rolls(index))
+            if stop:
+                note = f"the upgrade to {plan.old[index + 1].source.path} counts as a full stop"
+                checked.history.setdefault(mode, []).append(note)
+            yield "stop" if stop else "rolling"
+
+    def check(mode: Mode, seconds: float) -> None:
+        def progress(done: int, total: int, text: str) -> None:
+            call.advance(done, total, f"{mode}: {text}")
+
+        try:
+            composed = limited(None, partial(compose, old, new, mode, tuple(earlier(mode))))
+        except Incompatible as error:
+            if mode == (plan.mode or "stop"):
+                raise
+            first = error.diagnostics[0]
+            checked.reasons[mode] = "not possible", f"{first.message} ({first.span})"
+        except OutOfTime:
+            checked.reasons[mode] = "unknown", "the time limit was reached; raise it with --timeout"
+        else:
+            checked.warnings |= dict.fromkeys(composed.warnings)
+            checked.attempts[mode] = attempt(composed, options, seconds, progress)
+
+    if plan.mode is not None:
+        check(plan.mode, seconds)
+        return
+    with budget(_ROLLING_SHARE * time_left()):
+        check("rolling", seconds)
+    if checked.proves("rolling"):
+        check("rollback", min(seconds, options.search_seconds))
+    else:
+        check("stop", seconds)
+        checked.reasons["rollback"] = "not checked", "it needs a rolling upgrade"
+
+
+def _forbidden(old: Report, new: Report) -> Reachable | None:
+    """Return a counterexample to an assertion of the old version, or to a claim that both make."""
+    claims = {p.formula for p in new.model.properties if p.kind == "safety"}
+    for result in old.properties:
+        claim = result.property
+        shared = claim.kind == "safety" and claim.formula in claims
+        if isinstance(result.execution, Reachable) and (shared or claim.kind == "assertion"):
+            return result.execution
+    return None
+
+
+def _with_inferred(one: Compiled, report: Report) -> Compiled:
+    if not report.inferred.text:
+        return one
+    text = f"{one.source.text.rstrip()}\n\n{report.inferred.text}"
+    return compile_source(Source(one.source.path, text), one.protocol.imports)
+
+
+def upgrade_document(checked: Checked, declared: bool = False) -> Verification:
+    """Return the verdicts. A spec with a `declared` upgrade that is safe keeps its status."""
+    plan, warnings = checked.plan, checked.all_warnings
+    own = verification(checked.new, plan.new.source.path, warnings)
+    if not checked.old:
+        return structs.replace(own, upgrade_skipped=not declared)
+    names = labels(len(plan.old) + 1)
+    files = [one.source.path for one in (*plan.old, plan.new)]
+    statuses = [report.status for report in checked.old] + ["not checked"] * len(plan.old)
+
+    def verdict(mode: Mode) -> UpgradeMode:
+        found, execution = checked.attempts.get(mode), None
+        if found is not None and found.execution is not None:
+            execution = upgrade_execution(found.composed.model, found.execution, found.composed)
+        elif checked.unsafe is not None and mode == (plan.mode or "stop"):
+            index, alone = checked.unsafe
+            execution = upgrade_execution(checked.old[index].model, alone, names[index])
+        return UpgradeMode(*checked.verdict(mode), execution, list(found.notes) if found else [])
+
+    composed = [found.composed for found in checked.attempts.values()]
+    best = [found.composed for found in checked.attempts.values() if found.proved] or composed
+    notes = [note for one in best for note in (*one.notes, *limits(one))]
+    notes += (bound for found in checked.attempts.values() for bound in found.bounds)
+    notes += (note for one in best for note in checked.history.get(one.steps[-1].mode, ()))
+    assumed = (f"{s.source.path}:{s.line}: {s.text}" for one in best for s in one.model.assumed)
+    upgrade = Upgrade(
+        status=checked.status,
+        versions=list(map(Version, names, files, (*statuses[: len(plan.old)], own.status))),
+        mode=plan.mode,
+        arguments=plan.arguments,
+        declared=declared,
+        unsafe=None if checked.unsafe is None else files[checked.unsafe[0]],
+        stop=verdict("stop"),
+        rolling=verdict("rolling"),
+        rollback=verdict("rollback"),
+        notes=list(dict.fromkeys(notes)),
+        assumptions=list(dict.fromkeys(assumed)),
+        spec_seconds=own.seconds,
+    )
+    status = own.status if declared and checked.safe else checked.status
+    return structs.replace(own, status=status, seconds=round(checked.seconds, 3), upgrade=upgrade)

@@ -1,0 +1,339 @@
+"""The proof of one mode of an upgrade, or a counterexample to it.
+
+The cheap ways come first: the new version's invariants, or for a full stop those of both; a short
+search for a violation; all candidate lemmas; and inference, beside a longer search. Every proof is
+Houdini on all actions of the composed model, so no lemma and no other proof is trusted.
+Linearizability is proved by its linearization points in the same way, or else model checked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence, Set
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from itertools import pairwise, product
+from typing import TypeAlias
+
+from msgspec import structs
+
+from accordant.deadline import Deadline, OutOfTime, limited, time_left
+from accordant.describe.infer import unfinished_notes
+from accordant.diagnostics import SpecError
+from accordant.inference.declaration import Declaration, text_of
+from accordant.model.system import Linearizability, Model, Requested
+from accordant.model.term import Symbol
+from accordant.modelcheck.background import Beside
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.linearizability import check as linearizability
+from accordant.modelcheck.search import Search
+from accordant.pipeline import lemmas as inferred
+from accordant.prove.facts import contradictory, prove_facts
+from accordant.prove.houdini import Filtered, Houdini
+from accordant.prove.options import VerifyOptions
+from accordant.prove.unfinished import Progress
+from accordant.prove.vacuity import Evidence, findings
+from accordant.report.text.plurals import plural
+from accordant.upgrade import Composed, Lemma
+from accordant.upgrade.losses import exact, forgetting, lossy, needed, observed
+from accordant.upgrade.phases import phases
+from accordant.upgrade.quorums import inclusions, of_all_nodes
+from accordant.verdict import FactProved, Induction, Obligation, Reachable, Unknown
+
+_Lost: TypeAlias = frozenset[Symbol]
+"""The histories of messages that a full stop empties."""
+
+_FIRST_SEARCH = 3.0
+"""Seconds of search for a violation before the slower ways of proving."""
+
+_OBJECT_SHARE = 4.0
+"""Model checking of linearizability may take so many times the time of a search."""
+
+_BRIDGE = (
+    "Keep the name and type, or convert the old value in `on upgrade:` with `old(…)`.",
+    "If the claim is about something else in the new version, give it another name.",
+)
+_MARK = "Linearization points, with invariants for them in both versions, can prove it instead."
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """What came of one mode. `how` says what proves it, or what is in the way.
+
+    The `execution` is one of `composed`. `notes` are lines on a failed proof, and `bounds` on
+    claims that hold in some instances only. `induction` is the proof.
+    """
+
+    composed: Composed
+    proved: bool
+    how: str
+    execution: Reachable | None = None
+    notes: tuple[str, ...] = ()
+    bounds: tuple[str, ...] = ()
+    induction: Induction | None = None
+
+
+def attempt(
+    composed: Composed, options: VerifyOptions, seconds: float, progress: Progress
+) -> Attempt:
+    """Decide one mode. `seconds` are for inference."""
+    proof = _Proof(composed, options, progress)
+    try:
+        return limited(None, lambda: proof.decide(seconds))
+    except OutOfTime:
+        return proof.unknown("the time limit was reached; raise it with --timeout")
+
+
+class _Proof:
+    def __init__(self, composed: Composed, options: VerifyOptions, progress: Progress) -> None:
+        self._composed, self._options, self._progress = composed, options, progress
+        model, requests = composed.model, {step.stop for step in composed.steps}
+        self._required = {p.name for p in model.properties if p.kind == "safety"}
+        self._written = {p.name for p in model.properties} - self._required
+        self._stops = {
+            action.name
+            for action in model.actions
+            if isinstance(action.trigger, Requested) and action.trigger.request in requests
+        }
+        self._facts: list[Lemma] = []
+        self._added = "".join(_version_order(composed))
+        self._notes: list[str] = []
+        self._vacuous = ""
+        self._induction: Induction | None = None
+
+    def unknown(self, reason: str) -> Attempt:
+        """Return the verdict without a proof or a counterexample."""
+        return Attempt(self._composed, False, reason, None, tuple(self._notes))
+
+    def decide(self, seconds: float) -> Attempt:
+        """Decide all claims. A counterexample to one settles it."""
+        self._find_facts()
+        if self._vacuous:
+            return self.unknown(self._vacuous)
+        composed = self._composed
+        claims = composed.model.linearizabilities if self._options.objects else ()
+        if any(claim.marks for claim in claims) and self._marks_hold():
+            found = self._proved("by the invariants and the linearization points")
+            claims = tuple(claim for claim in claims if claim.marks is None)
+        else:
+            found = self._safety(seconds)
+        for claim in claims:
+            if found.execution is None:
+                found = self._model_checked(claim, found)
+        if found.proved and composed.gaps:
+            return Attempt(composed, False, composed.gaps[0], None, (*composed.gaps, *_BRIDGE))
+        return found
+
+    def _marks_hold(self) -> bool:
+        """Whether the versions' invariants prove the linearization points too."""
+        lemmas = self._composed.lemmas
+        return any(
+            not self._filter(lemmas, lost, marks=True).failed for lost in self._losses(lemmas)
+        )
+
+    def _model_checked(self, claim: Linearizability, rest: Attempt) -> Attempt:
+        """Add a claim of linearizability to the verdict on the `rest`."""
+        options, model = self._options, exact(self._composed.model, self._stops)
+        self._progress(0, 1, f"checking linearizability of {claim.name}")
+        seconds = min(_OBJECT_SHARE * options.search_seconds, time_left())
+        found = linearizability.decide(
+            model, claim, seconds, options.liveness_states, options.cache, None, dict(options.sizes)
+        )
+        if isinstance(found, Reachable):
+            return self._refuted(found)
+        if not rest.proved:
+            return rest
+        if isinstance(found, Unknown):
+            how = f"`{claim.name}` is undecided across the upgrade: {found.reason}"
+            return Attempt(self._composed, False, how, None, (how, _MARK))
+        sizes = "; ".join(one.sizes for one in found.instances)
+        bound = (
+            f"`{claim.name}` is not proved for every size; it holds across the upgrade with {sizes}"
+        )
+        if found.skipped:
+            bound += f"; {plural(len(found.skipped), 'larger instance')} not checked completely"
+        how = f"{rest.how}; {claim.name} is only model checked"
+        return replace(rest, how=how, bounds=(*rest.bounds, bound))
+
+    def _safety(self, seconds: float) -> Attempt:
+        """Try everything in turn on the safety properties and assertions."""
+        composed, options = self._composed, self._options
+        plain = [lemma for lemma in composed.lemmas if not lemma.restricted]
+        own = [lemma for lemma in plain if lemma.origin != "old"]
+        losses = self._losses(own)
+        if composed.steps[-1].mode != "stop":
+            if not self._filter(own, losses[0]).failed:
+                return self._proved("by the new version's invariants")
+        elif any(not self._filter(plain, lost).failed for lost in losses):
+            return self._proved("the old invariants and the migration imply the new ones")
+        remembered = inferred.stored(composed.model, options.cache) if seconds >= 1 else ()
+        for known, lost in product(remembered, losses):
+            with suppress(SpecError):
+                if not self._filter(composed.lemmas, lost, known).failed:
+                    return self._proved(_with(known))
+        real = exact(_only(composed.model, self._required), self._stops)
+        if (found := self._glance(real)) is not None:
+            return self._refuted(confirmed(real, found))
+        starts: dict[_Lost, Filtered] = {}
+        for lost in losses:
+            starts[lost] = self._filter(composed.lemmas, lost, finish=True)
+            if not starts[lost].failed:
+                return self._proved("by the invariants of both versions")
+        self._notes += _failures("With the invariants of both versions", starts[losses[0]].failed)
+        if dropped := sorted(self._written - starts[losses[0]].kept):
+            self._notes.append(f"Not inductive, so not used: {', '.join(dropped)}.")
+        keeping = forgetting(_only(composed.model, self._required), self._stops, losses[0])
+        if len(losses) > 1 and self._glance(keeping) is not None:
+            del starts[losses[0]]
+        return self._inferred(real, starts, min(seconds, time_left()))
+
+    def _glance(self, model: Model) -> Reachable | None:
+        self._progress(0, 1, "searching for a counterexample")
+        seconds = min(_FIRST_SEARCH, self._options.search_seconds, time_left())
+        found = Search(model).find_violation(None, seconds)
+        return found if isinstance(found, Reachable) else None
+
+    def _find_facts(self) -> None:
+        """Find the true facts about quorums of different versions; check for vacuity."""
+        composed, texts = self._composed, dict(inclusions(self._composed))
+        model = composed.model
+        if composed.facts or texts:
+            model = composed.extended(composed.facts, "".join(texts.values())).model
+        self._progress(0, 1, "facts about quorums")
+        if contradictory(model):
+            self._vacuous = "the versions' assumptions about parameters contradict each other"
+            return
+        results = prove_facts(model, self._options.cache)
+        for result in results:
+            if result.kind == "available" and not isinstance(result.verdict, FactProved):
+                self._vacuous = f"there may be no quorum {result.name}"
+        true = {r.name for r in results if r.kind == "fact" and isinstance(r.verdict, FactProved)}
+        self._facts = [fact for fact in composed.facts if fact.property.name in true]
+        self._added += "".join(text for name, text in texts.items() if name in true)
+
+    def _losses(self, lemmas: Sequence[Lemma]) -> list[_Lost]:
+        """Return choices of histories for a stop to empty: those that no lemma needs, and all."""
+        if not self._stops:
+            return [frozenset()]
+        model = self._composed.extended(lemmas).model
+        every = lossy(model) - observed(model)
+        return list(dict.fromkeys((every - needed(p.formula for p in model.properties), every)))
+
+    def _extended(
+        self,
+        lemmas: Sequence[Lemma],
+        lost: _Lost,
+        more: Sequence[Declaration] = (),
+        marks: bool = False,
+    ) -> Composed:
+        one = self._composed.extended((*self._facts, *lemmas), self._added + text_of(more))
+        model = one.model.with_marks if marks else one.model
+        return replace(one, model=forgetting(model, self._stops, lost - observed(model)))
+
+    def _filter(
+        self,
+        lemmas: Sequence[Lemma],
+        lost: _Lost,
+        more: Sequence[Declaration] = (),
+        *,
+        finish: bool = False,
+        marks: bool = False,
+    ) -> Filtered:
+        model = self._extended(lemmas, lost, more, marks).model
+        required = self._required | {c.name for c in model.linearizabilities if marks and c.marks}
+        first = {p.formula: p.name for p in reversed(model.properties)}
+        candidates = {*first.values(), *self._written} - required
+        model = _only(model, required | candidates)
+        model = structs.replace(model, axioms=(*model.axioms, *of_all_nodes(self._composed, model)))
+        first_phase, others = phases(self._composed, model)
+        houdini = Houdini(first_phase, candidates, self._options, self._progress)
+        filtered = houdini.run(others, finish=finish)
+        if not filtered.failed:
+            self._induction = Induction(
+                tuple(lemma.property.name for lemma in (*self._facts, *lemmas)),
+                self._added + text_of(more),
+                tuple(sorted(symbol.name for symbol in lost)),
+                marks,
+                frozenset((*required, *filtered.kept)),
+                filtered.proofs,
+            )
+        if not filtered.failed and houdini.excludes(self._stops):
+            self._vacuous = "the assumptions of `on upgrade` never hold, so the proof is vacuous"
+        return filtered
+
+    def _inferred(self, real: Model, starts: Mapping[_Lost, Filtered], seconds: float) -> Attempt:
+        """Infer further lemmas, and search for a counterexample meanwhile."""
+        suspects = [obligation.name for start in starts.values() for obligation in start.failed]
+        claims = [*self._required, *(c.name for a in real.actions for c in a.assertions)]
+        names = [name for name in dict.fromkeys((*suspects, *sorted(claims))) if name in claims]
+        until = Deadline(min(time_left(), self._options.search_seconds))
+        with Beside(real, names, until.remaining) as search:
+            for lost, start in starts.items():
+                if seconds >= 1 and not search.has_found:
+                    found = self._completed(start, lost, search, seconds / len(starts))
+                    if found is not None:
+                        return self._proved(_with(found))
+            self._progress(0, 1, "searching for a counterexample")
+            while not search.has_found and until.remaining > 0 and not search.has_ended:
+                search.wait(min(0.2, until.remaining))
+            for answer in search.answers.values():
+                if isinstance(answer, Reachable):
+                    return self._refuted(confirmed(real, answer))
+        if time_left() <= 0:
+            raise OutOfTime
+        self._notes.append("An `upgrade invariant` in the new spec can supply a missing lemma.")
+        return self.unknown("no inductive invariant and no counterexample was found")
+
+    def _completed(
+        self, start: Filtered, lost: _Lost, search: Beside, seconds: float
+    ) -> Sequence[Declaration] | None:
+        """Return inferred invariants that complete the proof, if there are any."""
+        lemmas = [one for one in self._composed.lemmas if one.property.name in start.kept]
+        one = self._extended(lemmas, lost)
+        one = replace(one, model=_only(one.model, self._required | start.kept))
+        found = inferred.find_beside(one, self._options, search, self._progress, seconds)
+        if found is None:
+            return None
+        if found.complete and not self._filter(lemmas, lost, found.invariants).failed:
+            inferred.keep(self._composed.model, found.invariants, self._options.cache)
+            return found.invariants
+        self._notes += unfinished_notes(one, replace(found, invariants=()))
+        return None
+
+    def _proved(self, how: str) -> Attempt:
+        model = self._composed.model
+        if not self._vacuous and any(a.origin == "assumption" for a in model.axioms):
+            every = Evidence(looked="nothing")
+            for finding in findings(model, Search(model), every, min(20.0, time_left())):
+                if finding.severity == "error" or finding.undecided:
+                    self._vacuous = f"the versions' assumptions do not fit: {finding.message}"
+        if self._vacuous:
+            return self.unknown(self._vacuous)
+        return Attempt(self._composed, True, how, induction=self._induction)
+
+    def _refuted(self, execution: Reachable) -> Attempt:
+        return Attempt(self._composed, False, f"{execution.name} is violated", execution)
+
+
+def _version_order(composed: Composed) -> Iterator[str]:
+    """Yield the lemmas that a node which has taken an upgrade of a chain has taken those before."""
+    for role, (first, second) in product(composed.model.roles, pairwise(composed.steps)):
+        if {first.flag, second.flag} <= {variable.name for variable in role.variables}:
+            claim = f"forall n_: {role.name}: n_.{second.flag} implies n_.{first.flag}"
+            yield f"invariant {role.name}_{second.flag}_in_order: {claim}\n"
+
+
+def _only(model: Model, names: Set[str]) -> Model:
+    return structs.replace(model, properties=tuple(p for p in model.properties if p.name in names))
+
+
+def _with(invariants: Sequence[Declaration]) -> str:
+    return f"with {plural(len(invariants), 'inferred invariant')}"
+
+
+def _failures(premise: str, failed: Sequence[Obligation]) -> list[str]:
+    lines = [f"{premise}, these obligations are not proved:"] if failed else []
+    for one in failed:
+        lines.append(
+            f"  {one.name} {'initially' if one.action is None else f'in {one.action.name}'}"
+        )
+    return lines
