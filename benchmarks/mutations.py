@@ -4,8 +4,8 @@ The elements are guards, conjuncts of guards, `require`, `assume`, `durable`, `s
 and facts. A mutant that is still proved survives. Then either safety does not need the element, or
 the prover has a bug.
 
-docs/mutations.md explains each survivor under the name that this command prints. A survivor without
-an explanation is a failure, and so is an explanation without a survivor.
+mutations.md explains each survivor under the name that this command prints. A survivor without an
+explanation is a failure, and so is an explanation without a survivor.
 
 Mutations are applied to the syntax tree, so a mutant differs from the spec in exactly one element.
 All mutants share the cached proofs of the spec: only the affected obligations are proved again, up
@@ -52,7 +52,7 @@ from accordant.syntax import tree as syntax
 from accordant.verdict import Obligation, Proved, Reachable, Report
 from msgspec import structs
 
-EXPLANATIONS = Path(__file__).resolve().parents[1] / "docs" / "mutations.md"
+EXPLANATIONS = Path(__file__).with_suffix(".md")
 MISTAKE = 2
 
 T = TypeVar("T")

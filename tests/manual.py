@@ -17,18 +17,40 @@ from tests.processes import started
 
 ROOT = Path(__file__).parents[1]
 FENCE = re.compile(r"^( *)```(\w*)[^\n]*\n(.*?)^\1```$", re.MULTILINE | re.DOTALL)
+DIAGNOSTICS = "compiler/accordant/library/diagnostics.md"
 PAGES = [
     path.relative_to(ROOT).as_posix()
-    for pattern in ("*.md", "docs/*.md", "editors/*/*.md")
+    for pattern in ("*.md", "docs/*.md", "editors/*/*.md", "benchmarks/*.md", DIAGNOSTICS)
     for path in sorted(ROOT.glob(pattern))
 ]
 
 
+def headings(text: str) -> list[tuple[str, int, int]]:
+    """Return each heading's anchor as GitHub writes it, its level, and its offset in the text."""
+    prose = FENCE.sub(lambda found: " " * len(found[0]), text)
+    return [
+        (re.sub(r"[^\w\- ]", "", found[2].lower()).replace(" ", "-"), len(found[1]), found.start())
+        for found in re.finditer(r"(?m)^(#+) (.*)$", prose)
+    ]
+
+
+def read(page: str) -> str:
+    """Return a page, given by its path in the repository, or with `#anchor` one of its sections."""
+    path, _, anchor = page.partition("#")
+    text = (ROOT / path).read_text("utf-8")
+    if not anchor:
+        return text
+    found = headings(text)
+    ((level, start),) = ((level, offset) for name, level, offset in found if name == anchor)
+    ends = (offset for _, other, offset in found if offset > start and other <= level)
+    return text[start : next(ends, None)]
+
+
 def fenced(page: str) -> list[tuple[str, str]]:
-    """Return the kind and text of each block of a page, given by its path in the repository."""
+    """Return the kind and text of each block of a page or section."""
     return [
         (kind, re.sub(f"(?m)^{indent}", "", text))
-        for indent, kind, text in FENCE.findall((ROOT / page).read_text("utf-8"))
+        for indent, kind, text in FENCE.findall(read(page))
     ]
 
 

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import re
 import shlex
+import subprocess
 from collections import Counter
 from pathlib import Path
 
 import pytest
 from accordant_runtime import load_module, load_schedule, read_history
 
-from tests.manual import PAGES, ROOT, block, blocks, fenced, shell_in
+from tests.manual import PAGES, ROOT, block, blocks, fenced, headings, read, shell_in
 
 RUNNABLE = {
     *("sh", "console", "python", "toml", "yaml"),
@@ -22,48 +23,46 @@ RUNNABLE = {
 CLAIMS = {
     "tests/test_documents.py": {
         "docs/api.md": "python",
-        "docs/histories.md": "python",
-        "docs/simulator.md": "python sh=1",
+        "docs/existing-code.md#client-histories": "python",
+        "docs/testing.md#the-simulator": "python sh=1",
     },
     "tests/test_readme.py": {
-        "docs/upgrades.md": "console",
-        "docs/validation.md": "console",
         "README.md": "console",
         "docs/coming-from.md": "console",
-        "docs/tasks.md": "console python=2 sh=2",
+        "docs/generated-code.md": "console",
+        "docs/operating.md#moving-a-node-to-a-new-disk": "sh=2",
         "docs/tutorial.md": "console python=2 sh=3",
+        "docs/upgrades.md": "console",
     },
     "tests/test_shown_commands.py": {
         "README.md": "sh=4",
+        "benchmarks/mutations.md": "sh",
         "docs/kv.md": "console=1",
-        "docs/mutations.md": "sh",
     },
-    "tests/test_protocols.py": {"docs/protocols.md": "python"},
-    "tests/cluster/test_membership_page.py": {"docs/membership.md": "toml=2"},
+    "tests/cluster/test_membership_page.py": {"docs/operating.md#changing-the-members": "toml=2"},
     "tests/cluster/test_documentation.py": {
-        "docs/cluster.md": "python=2 sh=12 toml=2",
-        "docs/histories.md": "sh=1",
+        "docs/embedding.md#applications": "python=2 sh=1",
         "docs/kv.md": "sh=1",
-        "docs/local-clusters.md": "python=2 sh=4 toml=1",
+        "docs/operating.md": "sh=11 toml=2",
+        "docs/testing.md": "python=2 sh=5 toml=1",
     },
     "tests/command/test_documentation.py": {
-        "docs/ci.md": "sh=2 toml=1 yaml=1",
-        "docs/explore.md": "console sh",
-        "docs/infer.md": "sh",
-        "docs/machines.md": "sh=1",
-        "docs/reports.md": "sh",
-        "docs/verify.md": "sh",
+        "docs/model-checking.md": "console sh",
+        "docs/tools.md#continuous-integration": "sh=2 toml=1 yaml=1",
+        "docs/tools.md#html-reports": "sh",
+        "docs/tools.md#several-machines": "sh=1",
+        "docs/verifying.md": "sh",
     },
     "tests/embedding/test_documentation.py": {"docs/embedding.md": "python=2 sh=2 toml=1"},
     "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=2"},
-    "tests/examples/test_documentation.py": {"docs/examples.md": "console"},
-    "tests/logs/test_command.py": {"docs/logs.md": "console python=2"},
+    "tests/examples/test_documentation.py": {"docs/embedding.md#examples": "console"},
+    "tests/logs/test_command.py": {"docs/existing-code.md#logs": "console python=2"},
     "tests/kv/test_moving.py": {"docs/kv.md": "python=1"},
-    "tests/playing/test_javascript.py": {"docs/model-based-testing.md": "sh=1"},
-    "tests/playing/test_objects.py": {"docs/model-based-testing.md": "python=1"},
-    "tests/replicated/test_documentation.py": {"docs/replicated.md": "python=3"},
+    "tests/playing/test_javascript.py": {"docs/existing-code.md#model-based-testing": "sh=1"},
+    "tests/playing/test_objects.py": {"docs/existing-code.md#model-based-testing": "python=1"},
+    "tests/replicated/test_documentation.py": {"docs/embedding.md#replicated-classes": "python=3"},
 }
-"""For each test file: the pages that it reads, and the kinds of block that it tests there.
+"""For each test file: the pages or sections that it reads, and the kinds of block that it tests.
 
 `sh` means that the test runs every such block that it finds. `sh=2` means that it has code for two
 particular blocks, so a third would not run.
@@ -72,20 +71,20 @@ particular blocks, so a third would not run.
 
 @pytest.mark.parametrize("page", PAGES)
 def test_a_test_claims_each_runnable_block(page: str) -> None:
+    claimed: Counter[str] = Counter()
+    for places in CLAIMS.values():
+        for place in (place for place in places if place.partition("#")[0] == page):
+            for kind, _, count in (claim.partition("=") for claim in places[place].split()):
+                claimed[kind] += int(count or len(blocks(place, kind)) or 1)
     shown = Counter(kind for kind, _ in fenced(page) if kind in RUNNABLE)
-    claims = [claim for pages in CLAIMS.values() for claim in pages.get(page, "").split()]
-    claimed = {
-        kind: int(count or shown[kind] or 1)
-        for kind, _, count in (claim.partition("=") for claim in claims)
-    }
-    assert dict(shown) == claimed, "run each new block in a test, then update CLAIMS"
+    assert shown == claimed, "run each new block in a test, then update CLAIMS"
 
 
 @pytest.mark.parametrize("test", CLAIMS)
 def test_a_test_names_the_pages_that_it_claims(test: str) -> None:
     source = (ROOT / test).read_text("utf-8")
     for page in CLAIMS[test]:
-        assert (ROOT / page).exists()
+        assert read(page)
         assert Path(page).name in source
 
 
@@ -93,23 +92,23 @@ def test_a_test_names_the_pages_that_it_claims(test: str) -> None:
     "page", [page for page, kinds in CLAIMS["tests/test_documents.py"].items() if "python" in kinds]
 )
 def test_the_programs_of_a_page_run(page: str, tmp_path: Path) -> None:
-    """The Python blocks of a page form one program."""
+    """The Python blocks of a page or section form one program."""
     program = "\n".join(blocks(page, "python"))
     with shell_in(tmp_path) as shell:
         assert shell.run(shlex.join(["python", "-c", program]))
 
 
 def test_the_simulator_example_runs(tmp_path: Path) -> None:
-    (command,) = blocks("docs/simulator.md", "sh")
+    (command,) = blocks("docs/testing.md#the-simulator", "sh")
     with shell_in(tmp_path) as shell:
         assert shell.run(f"{command.strip()} --seeds 3 --jobs 1")
 
 
 def test_the_examples_of_formats_can_be_read(tmp_path: Path) -> None:
     history = tmp_path / "history.jsonl"
-    history.write_text(block("docs/histories.md", "json", "accordant history"), "utf-8")
+    history.write_text(block("docs/file-formats.md", "json", "accordant history"), "utf-8")
     assert [operation.name for operation in read_history(history)] == ["set", "get"]
-    schedule = block("docs/simulator.md", "json", '"steps"')
+    schedule = block("docs/file-formats.md", "json", '"steps"')
     assert len(load_schedule(load_module(ROOT / "generated/paxos.py"), schedule).steps) == 5
 
 
@@ -117,11 +116,10 @@ LINK = re.compile(r"\]\(([^)\s]+)\)")
 CODE = re.compile(r"^```.*?^```$|`[^`\n]+`", re.MULTILINE | re.DOTALL)
 
 
-def anchors(page: Path) -> set[str]:
-    """Return what links can name in a page: its headings, as GitHub writes them."""
-    text = re.sub(r"^```.*?^```$", "", page.read_text("utf-8"), flags=re.MULTILINE | re.DOTALL)
-    headings = re.findall(r"^#+ (.*)$", text, re.MULTILINE)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
+def exists(page: Path, anchor: str) -> bool:
+    if not anchor:
+        return page.exists()
+    return page.is_file() and anchor in {name for name, _, _ in headings(page.read_text("utf-8"))}
 
 
 @pytest.mark.parametrize("page", [ROOT / page for page in PAGES], ids=PAGES)
@@ -129,11 +127,20 @@ def test_every_link_leads_somewhere(page: Path) -> None:
     broken = []
     for link in LINK.findall(CODE.sub("", page.read_text("utf-8"))):
         name, _, anchor = link.partition("#")
-        target = page.parent / name if name else page
-        if "://" in link:
-            continue
-        if not target.exists() or (anchor and anchor not in anchors(target)):
+        if "://" not in link and not exists(page.parent / name if name else page, anchor):
             broken.append(link)
+    assert broken == []
+
+
+def test_every_page_and_section_that_a_tracked_file_names_exists() -> None:
+    """Docstrings, messages and specs name pages by their path in the repository."""
+    search = ["git", "grep", "-I", "-o", "-E", r"docs/[A-Za-z0-9_-]+\.md(#[A-Za-z0-9_-]+)?"]
+    found = subprocess.run(search, cwd=ROOT, capture_output=True, text=True, check=True)
+    broken = []
+    for line in sorted(set(found.stdout.splitlines())):
+        page, _, anchor = line.rpartition(":")[2].partition("#")
+        if not exists(ROOT / page, anchor):
+            broken.append(line)
     assert broken == []
 
 

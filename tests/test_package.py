@@ -17,7 +17,7 @@ from tests.processes import started
 
 ROOT = Path(__file__).parents[1]
 PARTS = ("compiler", "runtime", "specs", "generated", "examples")
-FILES = ("pyproject.toml", "README.md", "LICENSE", "docs/diagnostics.md")
+FILES = ("pyproject.toml", "README.md", "LICENSE")
 
 STORE = (ROOT / "tests" / "command" / "once.accord").read_text("utf-8")
 

@@ -1,4 +1,4 @@
-"""The README, the tutorial, the tasks and the comparison show what really happens.
+"""The README, the tutorial and other pages with specs show what really happens.
 
 Every `console` block is run, in order, in a copy of the repository's specs and generated
 modules, and must print what the block shows, times apart. A line `…` stands for lines that the
@@ -77,17 +77,12 @@ def finish_the_tutorial(shell: Shell) -> None:
     assert "passed" in shell.run(test)
 
 
-def finish_the_tasks(shell: Shell) -> None:
-    assert "passed" in shell.run("pytest test_vote.py")
-
-
 AFTERWARDS: dict[str, Callable[[Shell], None] | None] = {
     "README.md": None,
     "docs/tutorial.md": finish_the_tutorial,
-    "docs/tasks.md": finish_the_tasks,
     "docs/coming-from.md": None,
     "docs/upgrades.md": None,
-    "docs/validation.md": None,
+    "docs/generated-code.md": None,
 }
 
 
@@ -138,9 +133,9 @@ def test_the_readme_names_the_test_command() -> None:
     assert ".venv/bin/pytest" in found.group(1)
 
 
-def test_a_node_is_replaced_as_the_tasks_say(tmp_path: Path) -> None:
+def test_a_node_moves_to_a_new_disk(tmp_path: Path) -> None:
     """The shell's blocks: one terminal runs the cluster, the other moves a node's disk."""
-    up, move = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/tasks.md").read_text("utf-8"), re.S)
+    up, move = blocks("docs/operating.md#moving-a-node-to-a-new-disk", "sh")
     (tmp_path / "new").mkdir()
     programs = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     place: dict[str, Any] = {"cwd": tmp_path, "env": {**os.environ, "PATH": programs}, "text": True}

@@ -21,7 +21,18 @@ import pytest
 from accordant.command.options import command_line
 from accordant.errors import UsageError
 
-from tests.manual import FENCE, PAGES, ROOT, Shell, block, blocks, session, shell_in
+from tests.manual import (
+    DIAGNOSTICS,
+    FENCE,
+    PAGES,
+    ROOT,
+    Shell,
+    block,
+    blocks,
+    read,
+    session,
+    shell_in,
+)
 
 COMMAND = re.compile(
     r"([A-Z_]+=\S+ )*"
@@ -31,7 +42,6 @@ COMMAND = re.compile(
 SYNOPSIS = re.compile(r"\b[A-Z][A-Z_]+\b|[…|\[]")
 
 ARGUMENTS = {
-    "accordant torture raft": "--seconds 1",
     "python -m benchmarks.certificates": "specs/causal_broadcast.accord",
     "python -m benchmarks.soundness": "pattern_inside_some",
     "python -m benchmarks.kv": "--seconds 0.2 --failovers 1",
@@ -65,16 +75,10 @@ VALUES = {
 """What replaces a placeholder, a long list of files, or a command that needs others first."""
 
 ELSEWHERE = {
-    "accordant cluster stop s2": "docs/tasks.md",
-    "accordant cluster replace s2": "docs/membership.md",
     "accordant cluster replace raft s3 --data repair": "tests/cluster/test_documentation.py",
     "accordant infer lock.accord": "tests/test_readme.py",
-    "pytest test_vote.py": "tests/test_readme.py",
 }
-"""Commands that need files or a running cluster, and the test or tested block that has them."""
-
-FAILING = "docs/diagnostics.md"
-"""This page's indented commands show errors, which command/test_explain.py checks."""
+"""Commands that need files or a running cluster, and the test that has them."""
 
 
 def commands_in(text: str, *, indented: bool = True) -> list[str]:
@@ -101,12 +105,11 @@ def is_complete(command: str) -> bool:
     return True
 
 
-SHOWN = {
-    page: commands_in((ROOT / page).read_text("utf-8"), indented=page != FAILING) for page in PAGES
-}
+# The indented commands of the diagnostics show errors, which command/test_explain.py checks.
+SHOWN = {page: commands_in(read(page), indented=page != DIAGNOSTICS) for page in PAGES}
 COMMANDS = {
     *(command for commands in SHOWN.values() for command in commands),
-    *(script.strip() for script in blocks("docs/mutations.md", "sh")),
+    *(script.strip() for script in blocks("benchmarks/mutations.md", "sh")),
 }
 PIP = {command for command in COMMANDS if command.startswith("pip")}
 EXTENSION = {command for command in COMMANDS if re.search(r"\bnp[mx] |^code ", command)}
@@ -195,7 +198,7 @@ def test_a_pip_command_succeeds(command: str, installed: Shell) -> None:
 
 @pytest.mark.slow
 def test_the_workflow_installs_what_init_requires(installed: Shell) -> None:
-    (command,) = re.findall(r"run: (pip .*)", block("docs/ci.md", "yaml", "run: pip"))
+    (command,) = re.findall(r"run: (pip .*)", block("docs/tools.md", "yaml", "run: pip"))
     installed.run(f"mkdir ../project\ncd ../project\naccordant init\n{command}")
 
 

@@ -1,14 +1,11 @@
 """Which variables `build` notes as only growing, and the manual's example of bounding them."""
 
-import re
 from pathlib import Path
 
 import accordant
 import pytest
 from accordant.check.growth import growing
 from accordant.frontend import compile_file
-
-ROOT = Path(__file__).parents[2]
 
 SPEC = """\
 protocol Growing
@@ -119,15 +116,13 @@ def test_build_reports_a_note_and_succeeds(tmp_path: Path) -> None:
 
 
 def test_the_manuals_examples_are_proved_and_only_the_first_grows(tmp_path: Path) -> None:
-    page = (ROOT / "docs/growth.md").read_text("utf-8")
     notes = []
-    for text in re.findall(r"(?s)```accord\n(protocol .*?)```", page):
-        spec = tmp_path / "orders.accord"
-        spec.write_text(text, "utf-8")
+    for name in ("growing", "bounded"):
+        spec = Path(__file__).with_name(f"{name}_orders.accord")
         result = accordant.build(spec, output=tmp_path, jobs=1)
         assert result.proved
         assert not result.warnings
         notes.append([note["message"] for note in result.data["notes"]])
     (note,), bounded = notes
-    assert note in page
+    assert note.startswith("`Shop.shipped` only grows, in memory and on disk")
     assert bounded == []

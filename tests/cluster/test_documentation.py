@@ -19,8 +19,9 @@ import pytest
 from tests.kv.clients import connect
 from tests.manual import Background, Shell, block, blocks, session, shell_in, with_free_ports
 
-NODES = "docs/cluster.md"
-LOCAL = "docs/local-clusters.md"
+NODES = "docs/operating.md"
+APPLICATION = "docs/embedding.md#applications"
+LOCAL = "docs/testing.md"
 KV = "docs/kv.md"
 STARTED = '"event": "started"'
 UP = "up: "
@@ -39,9 +40,10 @@ def client_ports(shell: Shell) -> list[int]:
 
 
 def test_the_cluster_file_starts_with_tls_and_decides(shell: Shell) -> None:
-    init, plain, with_application, certificates, *_ = blocks(NODES, "sh")
-    members, tls = blocks(NODES, "toml")
-    printer, embedded = blocks(NODES, "python")
+    init, plain, certificates = blocks(f"{NODES}#deploying", "sh")
+    members, tls = blocks(f"{NODES}#deploying", "toml")
+    (with_application,) = blocks(APPLICATION, "sh")
+    printer, embedded = blocks(APPLICATION, "python")
     shell.write("cluster.toml", with_free_ports(members))
     shell.write("printer.py", printer)
     shell.write("embedded.py", embedded)
@@ -108,9 +110,7 @@ def test_a_lost_disk_is_rebuilt_from_copies(shell: Shell) -> None:
 @pytest.mark.ci
 def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> None:
     """With TLS, and a directory for each host. Then two disks are lost, and the third recovers."""
-    text = with_free_ports(
-        re.sub(r"10\.0\.0\.\d", "127.0.0.1", blocks("docs/membership.md", "toml")[0])
-    )
+    text = with_free_ports(re.sub(r"10\.0\.0\.\d", "127.0.0.1", block(NODES, "toml", "nodes.s1")))
     nodes = tomllib.loads(text)["nodes"]
     joining = block(NODES, "sh", "--app kv --join")
     usual = joining.replace(" --join", "")
@@ -217,7 +217,7 @@ def test_a_local_cluster_is_controlled_and_its_traces_are_valid(shell: Shell) ->
     cluster.expect("Decided")
     shell.run(down)
     cluster.wait()
-    shell.run(block("docs/histories.md", "sh", "check-trace"))
+    shell.run(block(LOCAL, "sh", "check-trace"))
 
 
 def test_constants_come_from_a_file(shell: Shell) -> None:

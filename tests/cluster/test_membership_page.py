@@ -1,4 +1,4 @@
-"""The hosts of docs/membership.md, as processes on the loopback."""
+"""The hosts whose members the manual changes, as processes on the loopback."""
 
 from __future__ import annotations
 
@@ -12,7 +12,9 @@ from pathlib import Path
 
 import pytest
 
-PAGE = Path(__file__).parents[2] / "docs" / "membership.md"
+from tests.manual import read
+
+PAGE = "docs/operating.md#changing-the-members"
 ACCORDANT = sys.executable, "-m", "accordant"
 
 
@@ -37,7 +39,7 @@ def test_a_node_joins_and_replaces_a_founder(tmp_path: Path) -> None:
             port.bind(("127.0.0.1", 0))
             return f"127.0.0.1:{port.getsockname()[1]}"
 
-        text = re.sub(r"10\.0\.0\.\d:\d+", free, PAGE.read_text("utf-8"))
+        text = re.sub(r"10\.0\.0\.\d:\d+", free, read(PAGE))
     founders, joiner = re.findall(r"```toml\n(.*?)```", text, re.DOTALL)
     (tmp_path / "cluster.toml").write_text(founders)
     for line in ("init certs", "admin certs admin", "node certs s1 s2 s3 s4"):

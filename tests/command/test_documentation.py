@@ -33,6 +33,7 @@ from accordant.verdict import (
 )
 
 from tests.command.running import ONCE, ROOT, run
+from tests.manual import fenced
 
 COMMANDS = (ROOT / "docs/commands.md").read_text("utf-8")
 VERIFY = (ROOT / "docs/verify.md").read_text("utf-8")
@@ -267,7 +268,7 @@ def test_wrong_commands_are_detected(text: str, errors: int) -> None:
 
 
 def blocks_of(page: str, *languages: str) -> list[str]:
-    return [body for language, body in FENCED.findall(read(page)) if language in languages]
+    return [body for language, body in fenced(f"docs/{page}") if language in languages]
 
 
 def arguments_of(line: str) -> list[str]:
@@ -276,7 +277,7 @@ def arguments_of(line: str) -> list[str]:
     return [str(one) for word in words for one in (Path().glob(word) if "*" in word else [word])]
 
 
-@pytest.mark.parametrize("page", ["verify.md", "infer.md", "explore.md", "reports.md"])
+@pytest.mark.parametrize("page", ["verifying.md", "model-checking.md", "tools.md#html-reports"])
 def test_the_shell_examples_run(page: str) -> None:
     for name in ("specs", "tests"):
         Path(name).symlink_to(ROOT / name)
@@ -287,7 +288,9 @@ def test_the_shell_examples_run(page: str) -> None:
         assert run(*arguments_of(line)).code == (int(code[1]) if code else 0), line
 
 
-@pytest.mark.parametrize("session", blocks_of("explore.md", "console"), ids=lambda s: s.split()[2])
+@pytest.mark.parametrize(
+    "session", blocks_of("model-checking.md", "console"), ids=lambda s: s.split()[2]
+)
 def test_the_console_sessions_are_current(session: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """In a session, `> ` marks a line of input and `…` stands for omitted output."""
     Path("tests").symlink_to(ROOT / "tests")
@@ -301,7 +304,7 @@ def test_the_console_sessions_are_current(session: str, monkeypatch: pytest.Monk
 
 
 def test_the_inferred_invariant_that_is_shown_holds() -> None:
-    invariant, _ = blocks_of("infer.md", "accord")
+    invariant, _ = blocks_of("verifying.md", "accord")
     spec = (ROOT / "specs/two_phase_commit.accord").read_text("utf-8")
     Path("extended.accord").write_text(f"{spec}\n{invariant}", "utf-8")
     name = invariant.split()[1].rstrip(":")
@@ -310,7 +313,7 @@ def test_the_inferred_invariant_that_is_shown_holds() -> None:
 
 @pytest.mark.parametrize(("name", "shown"), [("bank", slice(2)), ("quota", slice(2, 3))])
 def test_the_numeric_invariants_that_are_shown_hold(name, shown):
-    _, block = blocks_of("infer.md", "accord")
+    _, block = blocks_of("verifying.md", "accord")
     invariants = block.split("\n\n")[shown]
     spec = (ROOT / f"tests/infer/integers/{name}.accord").read_text("utf-8")
     Path("extended.accord").write_text("\n".join([spec, *invariants, ""]), "utf-8")
@@ -322,7 +325,7 @@ def test_the_ci_examples_run() -> None:
     Path("project/specs").mkdir(parents=True)
     os.chdir("project")  # the fixture `work` restores the directory
     Path("specs/once.accord").write_text(ONCE, "utf-8")
-    script = "".join(blocks_of("ci.md", "sh", "yaml"))
+    script = "".join(blocks_of("tools.md#continuous-integration", "sh", "yaml"))
     for line in re.findall(r"^(?: *- run: )?(accordant .*)", script, re.M):
         assert run(*arguments_of(line)).code == 0, line
     assert json.loads(Path("accordant.sarif").read_text("utf-8"))["version"] == "2.1.0"
@@ -334,7 +337,7 @@ def test_the_ci_examples_run() -> None:
 
     (line,) = re.findall(r"^pytest .*", script, re.M)
     assert passes(*arguments_of(line))
-    (settings,) = blocks_of("ci.md", "toml")
+    (settings,) = blocks_of("tools.md#continuous-integration", "toml")
     Path("pyproject.toml").write_text(settings, "utf-8")
     assert passes()
 
@@ -342,7 +345,7 @@ def test_the_ci_examples_run() -> None:
 def test_the_dask_example_runs() -> None:
     from distributed import LocalCluster  # slow to import
 
-    (line,) = blocks_of("machines.md", "sh")
+    (line,) = blocks_of("tools.md#several-machines", "sh")
     with LocalCluster(
         n_workers=1,
         threads_per_worker=1,

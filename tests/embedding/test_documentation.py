@@ -12,7 +12,7 @@ PAGE = "docs/embedding.md"
 
 @pytest.mark.slow
 def test_the_example(tmp_path):
-    (prepare, nodes), (embedded, client) = blocks(PAGE, "sh"), blocks(PAGE, "python")
+    (prepare, nodes, *_), (embedded, client, *_) = blocks(PAGE, "sh"), blocks(PAGE, "python")
     with shell_in(tmp_path) as shell:
         shell.write("orders.accord", block(PAGE, "accord", "protocol Orders"))
         shell.write("cluster.toml", with_free_ports(block(PAGE, "toml", "protocol")))

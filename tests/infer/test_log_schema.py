@@ -30,7 +30,8 @@ pytestmark = pytest.mark.skipif(library() is None, reason="this search takes a C
 
 @cache
 def spec(name):
-    return bare(ROOT / f"tests/infer/logs/{name}.accord")
+    folder = "specs/tutorial" if name == "textbook_raft" else "tests/infer/logs"
+    return bare(ROOT / folder / f"{name}.accord")
 
 
 def test_the_log_is_read_off_the_handlers():

@@ -32,7 +32,8 @@ pytestmark = pytest.mark.skipif(library() is None, reason="this search takes a C
 
 
 def without_invariants(name):
-    return bare(ROOT / f"tests/infer/logs/{name}.accord")
+    folder = "specs/tutorial" if name == "textbook_raft" else "tests/infer/logs"
+    return bare(ROOT / folder / f"{name}.accord")
 
 
 @cache

@@ -1,4 +1,4 @@
-"""`accordant check-trace` on logs: files, options, messages, and the examples of docs/logs.md."""
+"""`accordant check-trace` on logs: files, options, messages, and the manual's examples."""
 
 from __future__ import annotations
 
@@ -148,7 +148,7 @@ def test_a_mapped_last_line_that_may_be_cut_is_not_rejected() -> None:
 
 
 def test_the_page() -> None:
-    page = "docs/logs.md"
+    page = "docs/existing-code.md#logs"
     Path("orders.log").write_text(block(page, "jsonl", "Shipped"))
     Path("depot.log").write_text(block(page, "text", "INFO"))
     Path("formats.py").write_text(block(page, "python", "def event"))

@@ -255,7 +255,7 @@ def test_the_fixture_fails_with_the_report(accordant_play):
 
 @pytest.mark.usefixtures("no_scenarios")
 def test_the_tests_of_the_manual_pass(accordant_play, accordant_simulator):
-    (code,) = blocks("docs/model-based-testing.md", "python")
+    (code,) = blocks("docs/existing-code.md#model-based-testing", "python")
     exec(code, names := {})
     names["test_the_participant_conforms"](accordant_play)
     names["test_it_commits_after_a_restart"](accordant_simulator)

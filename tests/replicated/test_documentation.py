@@ -1,4 +1,4 @@
-"""The programs of docs/replicated.md."""
+"""The manual's programs with replicated classes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from accordant_runtime import replicated
 from tests.manual import blocks
 from tests.replicated.clusters import Replicas, addresses, run, until
 
-PROGRAM, VERSIONS, LOCKS = blocks("docs/replicated.md", "python")
+PROGRAM, VERSIONS, LOCKS = blocks("docs/embedding.md#replicated-classes", "python")
 
 
 def test_ten_lines_run_as_three_processes_and_their_data_is_upgraded(tmp_path: Path) -> None:

@@ -9,20 +9,14 @@ from __future__ import annotations
 
 import re
 import textwrap
-from pathlib import Path
 
 import pytest
-from accordant.syntax.words import (
-    DECLARATION_WORDS,
-    OTHER_WORDS,
-    RESERVED,
-    ROLE_WORDS,
-    STATEMENT_WORDS,
-)
+from accordant.syntax.words import RESERVED
 
+from tests.manual import ROOT, read
 from tests.syntax.sketch import expression, parsed
 
-TEXT = (Path(__file__).parents[2] / "docs" / "language.md").read_text("utf-8")
+TEXT = read("docs/language.md") + read("docs/upgrades.md")
 BLOCKS = re.findall(r"^```accord *(\w*)\n(.*?)^```", TEXT, re.MULTILINE | re.DOTALL)
 
 
@@ -44,11 +38,11 @@ def test_every_kind_of_block_is_there() -> None:
     assert {kind for kind, _ in BLOCKS} == {"", "role", "handler", "formula"}
 
 
-def test_every_word_is_in_the_grammar() -> None:
-    grammar = TEXT[TEXT.index("    spec         =") :].partition("\n#")[0]
-    quoted = set(re.findall(r'"([a-z]+)"', grammar))
-    quoted -= {"default", "history", "upgrade", "upgrades", "rollback"}  # only in a phrase
-    assert quoted == {*DECLARATION_WORDS, *ROLE_WORDS, *STATEMENT_WORDS, *OTHER_WORDS, *RESERVED}
+def test_every_keyword_of_the_grammar_is_shown() -> None:
+    grammar = (ROOT / "compiler/accordant/syntax/grammar.lark").read_text("utf-8")
+    code = [block for _, block in BLOCKS] + re.findall(r"`([^`\n]+)`", TEXT)
+    shown = set(re.findall(r"\w+", " ".join(code)))
+    assert set(re.findall(r'"([a-z]+)"', grammar)) - shown == set()
 
 
 def test_the_reserved_words_are_listed() -> None:

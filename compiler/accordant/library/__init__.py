@@ -1,8 +1,8 @@
 """What comes with Accordant: specs, the modules that were built of them, and example programs.
 
 In a checkout they lie in its folders `specs`, `generated` and `examples`; an installed package has
-these folders here, and of `docs` what commands print. Each can be named where a file is expected:
-`accordant verify paxos`. A file of that name goes first.
+these folders here. Each can be named where a file is expected: `accordant verify paxos`. A file of
+that name goes first.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The long form of each diagnostic: what it means, a spec that shows it, and how to mend that.
 
-It is written in docs/diagnostics.md alone, which comes along. A section is a code and its title,
-then text; its first example gives the diagnostic, and the second does not.
+The text is diagnostics.md, beside this file. A section is a code and its title, then text; its
+first example gives the diagnostic, and the second does not.
 """
 
 from __future__ import annotations
@@ -9,11 +9,10 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from functools import cache
+from pathlib import Path
 from typing import Final
 
-from accordant.library import ROOT
-
-PAGE: Final = ROOT / "docs" / "diagnostics.md"
+PAGE: Final = Path(__file__).with_name("diagnostics.md")
 
 
 @dataclass(frozen=True, slots=True)
