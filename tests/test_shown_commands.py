@@ -58,6 +58,7 @@ ARGUMENTS = {
     "python -m benchmarks.editor": "--names 2",
     "python -m benchmarks.refute": "limiter_broken terms_broken",
     "python -m benchmarks.scaling": "--sizes 3",
+    "python -m benchmarks.compiling": "--sizes 5 10",
     "python -m accordant": "--version",
     "ACCORDANT_UPDATE_GOLDENS=1 pytest": "tests/test_readme.py -k README.md",
 }
