@@ -22,7 +22,7 @@ RUNNABLE = {
 }
 CLAIMS = {
     "tests/test_documents.py": {
-        "docs/api.md": "python",
+        "docs/commands.md": "python",
         "docs/existing-code.md#client-histories": "python",
         "docs/testing.md#the-simulator": "python sh=1",
     },
