@@ -11,7 +11,7 @@ import re
 import textwrap
 
 import pytest
-from accordant.syntax.words import RESERVED
+from accordant.syntax.words import DECLARATION_WORDS, RESERVED, ROLE_WORDS, STATEMENT_WORDS
 
 from tests.manual import ROOT, read
 from tests.syntax.sketch import expression, parsed
@@ -42,7 +42,9 @@ def test_every_keyword_of_the_grammar_is_shown() -> None:
     grammar = (ROOT / "compiler/accordant/syntax/grammar.lark").read_text("utf-8")
     code = [block for _, block in BLOCKS] + re.findall(r"`([^`\n]+)`", TEXT)
     shown = set(re.findall(r"\w+", " ".join(code)))
-    assert set(re.findall(r'"([a-z]+)"', grammar)) - shown == set()
+    keywords = set(re.findall(r'"([a-z]+)"', grammar))
+    assert keywords - shown == set()
+    assert {*DECLARATION_WORDS, *ROLE_WORDS, *STATEMENT_WORDS, *RESERVED} <= keywords
 
 
 def test_the_reserved_words_are_listed() -> None:
