@@ -16,7 +16,7 @@ from accordant.editor.text import Text
 from accordant.frontend import compile_source
 from accordant.interpreter import Machine, Spec, search
 from accordant.prove.options import VerifyOptions
-from accordant.prove.verify import verify
+from accordant.pipeline.claims import verify
 from lsprotocol import types
 
 from tests.editor.client import at
