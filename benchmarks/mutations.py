@@ -116,7 +116,7 @@ class Outcome:
 
     @property
     def key(self) -> str:
-        """The name under which docs/mutations.md explains it."""
+        """The name under which benchmarks/mutations.md explains it."""
         return f"{self.spec}: {self.name}"
 
 

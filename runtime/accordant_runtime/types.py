@@ -1,4 +1,4 @@
-"""The types of a module's values, read from its table `TYPES` (docs/generated-code.md)."""
+"""The types of a module's values, read from its table `TYPES` (docs/file-formats.md)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The earlier versions that a module can take over from, read from its table `UPGRADES`.
 
-docs/generated-code.md describes the table. Nothing here needs the old module.
+docs/file-formats.md describes the table. Nothing here needs the old module.
 """
 
 from __future__ import annotations

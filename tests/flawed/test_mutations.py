@@ -1,4 +1,4 @@
-"""Mutants of specs are generated correctly, and docs/mutations.md explains the survivors."""
+"""Mutants of specs are generated correctly, and benchmarks/mutations.md explains the survivors."""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
 The rest of this package writes each statement on one line. What is too long comes here, is read
 with `ast`, and is printed again with breaks where the formatter would put them: inside
 brackets, or before operators inside parentheses added for the purpose. Only the forms that
-generated code uses are known (docs/generated-code.md lists them).
+generated code uses are known.
 
 Building does not run the formatter; a test holds the two against each other.
 """

@@ -1,6 +1,6 @@
 """State machines on the generated Raft: replicated classes, locks, and the core of the store.
 
-docs/replicated.md describes the public names. Each is imported on first use.
+docs/embedding.md describes the public names. Each is imported on first use.
 """
 
 from accordant_common.lazy import lazy_exports
