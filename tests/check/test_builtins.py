@@ -15,8 +15,8 @@ from accordant.editor.names import hover
 from accordant.editor.text import Text
 from accordant.frontend import compile_source
 from accordant.interpreter import Machine, Spec, search
-from accordant.prove.options import VerifyOptions
 from accordant.pipeline.claims import verify
+from accordant.prove.options import VerifyOptions
 from lsprotocol import types
 
 from tests.editor.client import at

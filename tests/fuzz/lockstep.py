@@ -9,7 +9,6 @@ from fractions import Fraction
 from itertools import count, islice
 from typing import Any
 
-from accordant.pipeline.interpreted_traces import Reader
 from accordant.describe.states import map_keys, value_at
 from accordant.finite.evaluate import evaluate
 from accordant.finite.structure import Row, Structure
@@ -26,6 +25,7 @@ from accordant.model.sorts import EnumSort, ListSort, MapSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort
 from accordant.modelcheck.replay import broken_assertions, chosen
+from accordant.pipeline.interpreted_traces import Reader
 from accordant.verdict import Step, Trace
 
 _STRICTER = re.compile(r" *(clear|assert|assume|g) ")

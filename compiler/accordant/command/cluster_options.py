@@ -214,21 +214,6 @@ def override_options(parser: Parser) -> None:
     )
 
 
-def recovery_options(parser: Parser) -> None:
-    """Add the options of `accordant node` that create the first node of a new Raft cluster."""
-    parser.add_argument(
-        "--restore",
-        type=Path,
-        metavar="BACKUP",
-        help="create --data from a backup, as the only voter of a new Raft cluster, and exit",
-    )
-    parser.directory(
-        "--force-new-cluster",
-        "create --data from this surviving data directory, as the only voter of a new Raft "
-        "cluster, and exit; acknowledged writes may be lost",
-    )
-
-
 def _data(parser: Parser) -> None:
     parser.directory("--data", f"the cluster's directory (default {DIRECTORY})", DIRECTORY)
 

@@ -1,124 +1,27 @@
-"""`accordant node`: one node of a generated module, as this process."""
+"""`accordant node`: the runtime's command, with the compiler's check of unproved upgrades."""
 
 from __future__ import annotations
 
 import argparse
-import asyncio
-import sys
-from contextlib import suppress
-from dataclasses import replace
+from collections.abc import Mapping
 
-from accordant_runtime.contract import Module
-from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
-from accordant_runtime.host.creation import create_data
-from accordant_runtime.host.directory import effective
-from accordant_runtime.host.host import Options
-from accordant_runtime.host.joining import as_founders, is_empty, join
-from accordant_runtime.host.logs import node_logger
-from accordant_runtime.host.process import run_node
-from accordant_runtime.host.upgrade import migrate, pending, preview, roll_back
-from accordant_runtime.load import LoadError, load
-from accordant_runtime.storage.directory import StorageError
-from accordant_runtime.storage.store import MissingData
+from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.host.upgrade import Preview
+from accordant_runtime.node_command import run as node
 
 from accordant.errors import UsageError
 
 
 def run(options: argparse.Namespace) -> int:
-    """Run a node until it is told to stop; return 0, or 1 if it has failed."""
-    try:
-        module, config = load(options.module), read_config(options.cluster)
-        if options.restore is not None or options.force_new_cluster is not None:
-            return _recover(module, config, options)
-        known = config
-        if is_empty(options.data):
-            checked = as_founders(config)
-        else:
-            checked = known = effective(module, config, options.data, options.id)
-        try:
-            checked.cluster(module)
-        except ConfigError as error:
-            raise ConfigError(f"{options.cluster}: {error}") from None
-        if options.init:
-            if not _joins(module, config, options):
-                create_data(module, options.id, config, options.data)
-            sys.stdout.write(f"created the data of {options.id}; now start it without --init\n")
-            return 0
-        if options.rollback:
-            return _roll_back(module, known, options)
-        if options.unproved_upgrade:
-            with suppress(MissingData):  # a new node, or one whose start will explain that
-                _override(module, known, options)
-        settings = Options(insecure_listen=options.insecure_listen, trace=options.trace)
-        settings = replace(settings, serve_clients=options.serve_clients, join=options.join)
-        if options.outbox_limit is not None:
-            settings = replace(settings, outbox_limit=options.outbox_limit * 1024 * 1024)
-        return run_node(
-            module,
-            options.id,
-            config,
-            options.data,
-            options.app,
-            settings,
-            options.log_level,
-        )
-    except (LoadError, ConfigError, StorageError) as error:
-        raise UsageError(str(error)) from None
+    """Run a node until it is stopped; return 0, or 1 if it has failed."""
 
-
-def _joins(module: Module, config: ClusterConfig, options: argparse.Namespace) -> bool:
-    """Create the node's data as a joiner's, if it is one."""
-    id, data = options.id, options.data
-    if id not in config.nodes or not is_empty(data):
-        return False
-    logger = node_logger(id, options.log_level)
-    return asyncio.run(join(module, id, config, data, logger, insist=options.join))
-
-
-def _recover(module: Module, config: ClusterConfig, options: argparse.Namespace) -> int:
-    from accordant_runtime.cluster.errors import ClusterFailure
-    from accordant_runtime.cluster.recovery import force_new_cluster, restore_backup
-
-    modes = ("restore", "force_new_cluster", "init", "join", "rollback")
-    given = [f"--{mode.replace('_', '-')}" for mode in modes if getattr(options, mode)]
-    if len(given) > 1:
-        raise UsageError(f"{given[0]} cannot be combined with {given[1]}")
-    id, create = options.id, restore_backup if options.restore else force_new_cluster
-    source = options.restore or options.force_new_cluster
-    try:
-        origin = create(module, id, config, options.data, source, logger=node_logger(id))
-    except ClusterFailure as error:
-        raise UsageError(str(error)) from None
-    sys.stdout.write(
-        f"{id} is the only voter of the new cluster {origin.cluster}.\n"
-        f"It has the log up to entry {origin.index} from {origin.source}.\n"
-        f"May be lost: {origin.lost}.\n"
-        "Nodes of the old cluster cannot connect to it, but may still serve clients: stop them.\n"
-        f"Now start {id} without {given[0]}. Start each other node on an empty directory with "
-        "--join, and run `accordant members add` for it.\n"
-    )
-    return 0
-
-
-def _roll_back(module: Module, config: ClusterConfig, options: argparse.Namespace) -> int:
-    logger, unproved = node_logger(options.id, options.log_level), options.unproved_upgrade
-    upgrade = roll_back(module, options.id, config, options.data, logger=logger, override=unproved)
-    sys.stdout.write(
-        f"the data of {options.id} is of the version {upgrade.sha256[:12]}; now start the node "
-        "with that version's module\n"
-    )
-    return 0
-
-
-def _override(module: Module, config: ClusterConfig, options: argparse.Namespace) -> None:
-    """Check and migrate the node's data, if it needs an upgrade that has no proof."""
-    id, data = options.id, options.data
-    upgrade = pending(module, data)
-    if upgrade is not None and upgrade.proved is None:
+    def check(module: Module, nodes: Mapping[NodeId, Preview]) -> str:
         from accordant.pipeline.stored_state import StoredStateCheck
 
         accepted = options.accept_violation or ()
-        check = StoredStateCheck(module, options.module, options.spec, accepted)
-        checked = check({id: preview(module, id, config, data)})
-        logger = node_logger(id)  # an override is logged at every level
-        migrate(module, id, config, data, logger=logger, override=checked)
+        return StoredStateCheck(module, options.module, options.spec, accepted)(nodes)
+
+    try:
+        return node.run(options, check if options.unproved_upgrade else None)
+    except node.INPUT_ERRORS as error:
+        raise UsageError(str(error)) from None

@@ -12,13 +12,14 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
+from accordant_runtime.node_command.options import DESCRIPTION, add_options
+
 from accordant import library
 from accordant.command.arguments import Parser, Version
 from accordant.command.cluster_options import (
     add_cluster,
     add_torture,
     override_options,
-    recovery_options,
 )
 from accordant.command.members_options import add_members
 from accordant.options import settings
@@ -196,50 +197,9 @@ def _show_options(commands: argparse._SubParsersAction[Parser]) -> None:
 
 def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser = commands.add_parser(
-        "node",
-        help="run one node of a generated module in this process",
-        description=(
-            "Run a node until SIGTERM. Exit code 0: stopped; 1: the node failed; 2: a file, an "
-            "address or the data directory is unusable."
-        ),
+        "node", help="run one node of a generated module in this process", description=DESCRIPTION
     )
-    parser.add_argument("module", type=library.module, metavar="MODULE")
-    parser.add_argument(
-        "--id", required=True, metavar="NODE", help=("the node's name in the cluster file")
-    )
-    parser.add_argument(
-        "--cluster", type=Path, required=True, metavar="FILE", help="the cluster file"
-    )
-    parser.add_argument(
-        "--data", type=Path, required=True, metavar="DIRECTORY", help="the node's data directory"
-    )
-    parser.add_argument(
-        "--app",
-        type=library.application,
-        metavar="MODULE:FACTORY",
-        help="the factory of the node's application; `kv` is the key-value store",
-    )
-    parser.file("--trace", "append every step to this trace file")
-    parser.add_argument(
-        "--log-level",
-        choices=("debug", "info", "warning", "error"),
-        default="info",
-        help="log level for standard error (default info)",
-    )
-    parser.flag(
-        "--insecure-listen",
-        "allow listening without TLS on an address that other machines can reach",
-    )
-    parser.flag(
-        "--serve-clients", "let holders of client certificates make requests and see outputs"
-    )
-    parser.count(
-        "--outbox-limit", "MiB of unacknowledged fifo and reliable messages per peer (default 256)"
-    )
-    parser.flag("--join", "without data, join the running cluster, and never found a new one")
-    parser.flag("--init", "initialize the data directory of a new node, and exit")
-    parser.flag("--rollback", "convert the data back to the previous version of the spec, and exit")
-    recovery_options(parser)
+    add_options(parser, library.module)
     override_options(parser)
     parser.set_defaults(run=lazily("node"))
 

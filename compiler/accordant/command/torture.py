@@ -151,13 +151,13 @@ def _is_random(module: Module, options: argparse.Namespace) -> bool:
 
 def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
     from accordant_runtime.cluster.clients import LoadOptions
-    from accordant_runtime.cluster.nemesis import FAULTS
+    from accordant_runtime.cluster.nemesis import FAULTS, fault_named
 
     from accordant.testing.torture import TortureOptions
 
     faults = FAULTS
     if options.faults is not None:
-        faults = tuple(name.strip() for name in options.faults.split(","))
+        faults = tuple(fault_named(name.strip()) for name in options.faults.split(","))
         unknown = [name for name in faults if name not in FAULTS]
         if unknown:
             raise UsageError(f"--faults: there is no `{unknown[0]}`; use {', '.join(FAULTS)}")

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 
 from accordant import verdict
-from accordant.check import types
+from accordant.check import checked, types
 from accordant.interpreter.conversion import Unconvertible, convert
 from accordant.interpreter.machine import Step
 from accordant.interpreter.state import Instance
@@ -79,6 +80,7 @@ class UpgradeReader(Reader):
         """Return the fields that a version has. Raises `Unconvertible` if it discards the event."""
         whole, role, spec = self._composed.whole, step.action.role, self._machines[side].spec
         timers = (timer for one in whole.roles if one.type.name == role for timer in one.timers)
+        declared: Iterable[checked.Timer | checked.Message | checked.Request]
         declared = timers if event.kind == "timeout" else (*whole.messages, *whole.requests)
         fields = next(one.fields for one in declared if one.name == event.name)
         given = zip(fields, getattr(step.action.trigger, "fields", ()), strict=True)
