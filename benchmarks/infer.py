@@ -73,7 +73,7 @@ class Tree:
     def __init__(self, root: Path, folder: Path) -> None:
         self._root, self._first, self._cache = root, folder / "first", folder / "cache"
         self._first.mkdir(parents=True)
-        self.run(load(ROOT / "tests/infer/protocols/barrier.accord"), 60.0, 0, 1)
+        self.run(load(ROOT / "tests/inference/protocols/barrier.accord"), 60.0, 0, 1)
         shutil.copytree(self._cache, self._first, dirs_exist_ok=True)
 
     def run(self, source: Source, seconds: float, seed: int, jobs: int) -> Run:

@@ -20,8 +20,8 @@ from typing import Any
 import accordant
 
 ROOT = Path(__file__).parents[1]
-ORDERS = ROOT / "tests/logs/orders.accord"
-ELECTION = ROOT / "tests/logs/election.accord"
+ORDERS = ROOT / "tests/conformance/orders.accord"
+ELECTION = ROOT / "tests/conformance/election.accord"
 PAXOS = ROOT / "specs/paxos.accord"
 
 Event = dict[str, Any]

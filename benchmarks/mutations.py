@@ -35,7 +35,6 @@ from pathlib import Path
 from typing import Generic, Literal, TypeAlias, TypeVar
 
 from accordant.cache import Cache
-from accordant.check import check
 from accordant.diagnostics import Diagnostics, Source, Span, SpecError
 from accordant.diagnostics.render import render
 from accordant.finite.integers import has_integers
@@ -49,6 +48,7 @@ from accordant.prove.relational import relationalise
 from accordant.prove.solve import NOT_ASKED, solve
 from accordant.syntax import load, parse
 from accordant.syntax import tree as syntax
+from accordant.typecheck import check
 from accordant.verdict import Obligation, Proved, Reachable, Report
 from msgspec import structs
 

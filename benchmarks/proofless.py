@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence, Set
 
-from accordant.check.mentions import mentions, nodes
 from accordant.diagnostics import Diagnostics, Source, Span
 from accordant.syntax import parse, tree
+from accordant.typecheck.mentions import mentions, nodes
 
 _WRITTEN = ("invariant", "fact")
 _REQUIRED = ("safety", "assume", "linearizable")

@@ -33,11 +33,11 @@ import accordant
 from accordant import library
 from accordant.frontend import Compiled, compile_file
 from accordant.pipeline import unread_parts
-from accordant.translation import validator
-from accordant.translation.events import WRAPPERS, Event, Vocabulary
-from accordant.translation.logic import Term
-from accordant.translation.result import Check, Validation
-from accordant.translation.solver import Effort, Query
+from accordant.validation import validator
+from accordant.validation.events import WRAPPERS, Event, Vocabulary
+from accordant.validation.logic import Term
+from accordant.validation.result import Check, Validation
+from accordant.validation.solver import Effort, Query
 from msgspec import structs
 
 VERDICTS: Final = ("differs", "unsupported", "undecided", "validated")

@@ -71,7 +71,7 @@ MAY_IMPORT = {
 LIBRARIES = {
     "lark": ("accordant.syntax",),
     "z3": (
-        *("accordant.modelcheck", "accordant.prove", "accordant.translation"),
+        *("accordant.modelcheck", "accordant.prove", "accordant.validation"),
         *("accordant.proofcheck", "accordant.certify"),
     ),
     "cvc5": ("accordant.proofcheck",),

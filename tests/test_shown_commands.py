@@ -52,7 +52,7 @@ ARGUMENTS = {
     "python -m benchmarks.checking": "--baseline . --rounds 1 --seeds 8",
     "python -m benchmarks.streams": "raft multi_paxos",
     "python -m benchmarks.logs": "300",
-    "python -m tests.logs.syncobj": "1 5",
+    "python -m tests.conformance.syncobj": "1 5",
     "python -m benchmarks.validation": "pn_counter",
     "python -m benchmarks.validation_mutants --quick": "--count 10 pn_counter",
     "python -m benchmarks.editor": "--names 2",
@@ -65,7 +65,7 @@ ARGUMENTS = {
 """The arguments that are added to a command, mostly to make it shorter."""
 
 VALUES = {
-    "FILE…": "tests/infer/protocols/election.accord",
+    "FILE…": "tests/inference/protocols/election.accord",
     "PATH_OF_ACCORDANT": ".",
     "accordant certs renew": (
         "accordant certs init certs && accordant certs node certs a1 a2 && "

@@ -23,8 +23,8 @@ def test_every_edit_applies_and_gives_python() -> None:
 
 
 def test_an_edit_that_does_not_apply_is_stale() -> None:
-    mutant = MUTANTS["check", "index_from_end"]
-    for edit in ("check/lists.py", "no such text", ""), ("check/gone.py", "x", ""):
+    mutant = MUTANTS["typecheck", "index_from_end"]
+    for edit in ("typecheck/lists.py", "no such text", ""), ("typecheck/gone.py", "x", ""):
         assert outcome(replace(mutant, edits=(edit,)), mutate=True, check=True)[0] == "stale"
 
 
@@ -71,7 +71,7 @@ def test_a_repaired_upgrade_has_no_violation(name: str, mode: str, old: str, new
 @pytest.mark.parametrize(
     ("file", "name", "expected"),
     [
-        ("check", "pattern_inside_some", "caught by the interpreter"),
+        ("typecheck", "pattern_inside_some", "caught by the interpreter"),
         ("prove", "fact_key_without_thresholds", "rejected by the checker"),
     ],
 )

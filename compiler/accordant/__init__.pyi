@@ -34,7 +34,7 @@ from accordant.diagnostics import Diagnostic, SpecError
 from accordant.errors import InternalError, UsageError
 from accordant.frontend import compile_file
 from accordant.pipeline.modules import load
-from accordant.translation.result import Check, Difference
+from accordant.validation.result import Check, Difference
 
 __all__ = [
     "AccordantError",

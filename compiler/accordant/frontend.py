@@ -7,8 +7,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from accordant.check import check, checked
-from accordant.check.scopes import rebound
 from accordant.deadline import OutOfTime, limited
 from accordant.diagnostics import Diagnostic, Diagnostics, Source
 from accordant.errors import InternalError, UsageError
@@ -16,6 +14,8 @@ from accordant.lower.protocol import lower
 from accordant.model.system import Model
 from accordant.model.validate import validate
 from accordant.syntax import digest, load, parse
+from accordant.typecheck import check, checked
+from accordant.typecheck.scopes import rebound
 
 if TYPE_CHECKING:  # `verify` needs nothing of the runtime, and does not load it
     from accordant_runtime.contract import Module

@@ -57,6 +57,7 @@ _MOVES = {
         "frugal=blocking hollow=vacuity_checks chase=instantiation"
     ),
     ("accordant.syntax", "accordant.syntax"): "mend=recovery",
+    ("accordant", "accordant"): "check=typecheck translation=validation",
     ("accordant.editor", "accordant.editor"): "glance=incremental",
     ("accordant.command", "accordant"): "front=frontend mistakes=errors interrupts limits=frontend",
     ("accordant.command", "accordant.api"): "recall=result_cache",

@@ -17,7 +17,7 @@ from tests.command.running import ONCE, ROOT, run
 from tests.compiling import model_of
 from tests.thorough import examples
 
-RETRY = (ROOT / "tests" / "explore" / "liveness" / "retry_good.accord").read_text("utf-8")
+RETRY = (ROOT / "tests" / "modelcheck" / "liveness" / "retry_good.accord").read_text("utf-8")
 RETRY += "\npossible can_arrive:\n    Server.got\n"
 SWAPS = [
     ("arm ", "disarm "),

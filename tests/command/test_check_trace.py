@@ -10,7 +10,7 @@ from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 
 from tests.command.running import run
-from tests.formats.reading import junit_cases, sarif_results
+from tests.report.reading import junit_cases, sarif_results
 from tests.runtime.building import PAXOS, TWO_PHASE_COMMIT, module_of, module_path
 from tests.runtime.tracing import write_traces
 

@@ -47,7 +47,7 @@ def test_no_verdict_is_no_pass(specs: pytest.Pytester) -> None:
 
 
 def test_a_size_applies_to_the_specs_that_have_it(specs: pytest.Pytester) -> None:
-    text = (ROOT / "tests/explore/liveness/parameter_least_only.accord").read_text("utf-8")
+    text = (ROOT / "tests/modelcheck/liveness/parameter_least_only.accord").read_text("utf-8")
     specs.makefile(".accord", sized=text)
     assert run(specs, "--accordant", "sized.accord")[0] == 1
     specs.makeini("[pytest]\naccordant_options = --size n=1\n")

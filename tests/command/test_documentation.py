@@ -196,7 +196,7 @@ def test_the_inferred_invariant_that_is_shown_holds() -> None:
 def test_the_numeric_invariants_that_are_shown_hold(name, shown):
     _, block = blocks_of("verifying.md", "accord")
     invariants = block.split("\n\n")[shown]
-    spec = (ROOT / f"tests/infer/integers/{name}.accord").read_text("utf-8")
+    spec = (ROOT / f"tests/inference/integers/{name}.accord").read_text("utf-8")
     Path("extended.accord").write_text("\n".join([spec, *invariants, ""]), "utf-8")
     only = [f"--only={invariant.split()[1].rstrip(':')}" for invariant in invariants]
     assert run("verify", "extended.accord", *only).code == 0

@@ -11,7 +11,7 @@ from tests.command.running import ROOT, run
 from tests.command.test_report import check, part
 
 SPEC = ROOT / "specs/flawed/two_phase_commit_blocking.accord"
-RETRY = ROOT / "tests/explore/liveness/retry_good.accord"
+RETRY = ROOT / "tests/modelcheck/liveness/retry_good.accord"
 ENDING = "the premise holds for p = p1, t = t0 after step 2, and step 4 repeats forever"
 
 
@@ -67,6 +67,6 @@ def test_the_last_line_says_where_a_liveness_property_holds(only, verdict):
 
 
 def test_a_livelock_says_what_grows():
-    told = run("verify", ROOT / "tests/explore/liveness/livelock.accord", "--save-executions=.")
+    told = run("verify", ROOT / "tests/modelcheck/liveness/livelock.accord", "--save-executions=.")
     assert told.code == 1
     assert "forever, each time with a greater Round" in told.out

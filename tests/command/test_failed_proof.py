@@ -18,7 +18,7 @@ from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace
 
 from tests.command.running import ONCE, run, text_report
-from tests.infer.specimens import REGISTRATION
+from tests.inference.specimens import REGISTRATION
 
 QUICK = ("--jobs", "1", "--search", "0.2")
 HURRIED = {"search": 0.2, "infer_time": 5, "timeout": 8, "jobs": 1, "cache": False}

@@ -15,7 +15,7 @@ from accordant.pipeline.lemmas import keep, remembered, verify_with_found
 from accordant.verdict import Proved
 
 from tests.command.running import run
-from tests.infer.specimens import GREEDY, REGISTRATION, written
+from tests.inference.specimens import GREEDY, REGISTRATION, written
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from tests.command.running import run
-from tests.infer.specimens import written
+from tests.inference.specimens import written
 
 BELL = """\
 protocol Bell

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from tests.command.running import run
-from tests.explore.test_kinds import LEAKY
+from tests.modelcheck.test_kinds import LEAKY
 
 QUICK = ("--no-infer", "--search", "10", "--counterexamples", "3")
 

@@ -11,7 +11,7 @@ from accordant.testing.torture import Result as Tortured
 from accordant_runtime.history.check import Linearizable, Unknown
 
 from tests.command.running import ONCE, Result, run
-from tests.formats.reading import annotated, junit_cases, sarif_results
+from tests.report.reading import annotated, junit_cases, sarif_results
 
 FORMATS = ("--junit", "out/junit.xml", "--sarif", "out/log.sarif", "--annotations")
 

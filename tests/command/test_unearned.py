@@ -11,7 +11,7 @@ import pytest
 
 from tests.command.running import ROOT, run
 
-SPECS = ROOT / "tests/explore/liveness"
+SPECS = ROOT / "tests/modelcheck/liveness"
 
 
 def spec(name: str) -> str:

@@ -13,8 +13,8 @@ from accordant.frontend import compile_file
 from accordant.pipeline import build as building
 from accordant.pipeline import unread_parts
 from accordant.pipeline.module_source import read_module
-from accordant.translation import validator
-from accordant.translation.result import Check, Validation
+from accordant.validation import validator
+from accordant.validation.result import Check, Validation
 
 from tests.command.running import ONCE, ROOT, run
 

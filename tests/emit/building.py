@@ -8,9 +8,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from accordant.check import checked
 from accordant.emit import emit
 from accordant.report.text.validation import statement
+from accordant.typecheck import checked
 
 from tests.compiling import ROOT, compile_spec, compile_text
 

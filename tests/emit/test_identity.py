@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import get_args
 
 import pytest
-from accordant.check import checked, types
 from accordant.emit.identity import IGNORED, UNORDERED, canonical, spec_hash
 from accordant.syntax import digest
+from accordant.typecheck import checked, types
 from msgspec import defstruct
 from msgspec.structs import asdict
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import ast
 
 import pytest
-from accordant.check.checked import walk
-from accordant.check.types import ListType
+from accordant.typecheck.checked import walk
+from accordant.typecheck.types import ListType
 
 from tests.emit.building import SPECS, compiled, emitted
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from accordant.check import checked
 from accordant.diagnostics import Code, Source, SpecError
 from accordant.frontend import compile_source
 from accordant.model.system import Model
 from accordant.pipeline.modules import module_of
+from accordant.typecheck import checked
 from accordant_runtime.contract import Module
 
 

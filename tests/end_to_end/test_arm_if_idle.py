@@ -3,10 +3,10 @@
 from itertools import count
 
 import pytest
-from accordant.check import check
 from accordant.diagnostics import Diagnostics, Source
 from accordant.modelcheck.liveness.eventually import decide
 from accordant.syntax import parse
+from accordant.typecheck import check
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.faults import Faults
 from accordant_runtime.simulation.simulator import simulate

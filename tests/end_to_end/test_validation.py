@@ -6,7 +6,7 @@ import pytest
 from accordant.diagnostics import Source, SpecError
 from accordant.emit import emit
 from accordant.frontend import compile_source
-from accordant.translation.validator import INTERNAL, validate
+from accordant.validation.validator import INTERNAL, validate
 
 from tests.end_to_end.specs import specs
 

@@ -1,1 +1,1 @@
-"""Tests of the room `finite`."""
+"""Evaluation on finite structures."""

@@ -38,7 +38,7 @@ def scrambled(model, state, kept, chance):
 
 @pytest.mark.parametrize("name", ["election", "consensus", "german", "consistent_broadcast"])
 def test_the_rest_of_the_state_does_not_matter(name):
-    model, chance = compile_spec(f"tests/infer/protocols/{name}.accord").model, random.Random(0)
+    model, chance = compile_spec(f"tests/inference/protocols/{name}.accord").model, random.Random(0)
     claims, changed = {p.name: p.formula for p in model.properties}, 0
     for obligation, found in failures(model):
         action, arguments, claim = found.step.action, found.step.arguments, claims[obligation.name]

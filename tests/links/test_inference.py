@@ -15,7 +15,7 @@ from accordant.model.term import equivalence, forall
 
 from tests.compiling import model_of
 from tests.end_to_end.states import any_state, small_starts
-from tests.infer.test_round_trip import round_trip
+from tests.inference.test_round_trip import round_trip
 
 SPECS = Path(__file__).parent / "specs"
 

@@ -1,1 +1,1 @@
-"""Tests of the room `lower`."""
+"""From the checked tree to the model."""

@@ -5,13 +5,13 @@ from __future__ import annotations
 import random
 
 import pytest
-from accordant.check import checked, walk
-from accordant.check.scopes import rebound
 from accordant.finite.evaluate import evaluate
 from accordant.finite.successors import initial_structure, rigid_structure, sized_carriers
 from accordant.model.forms import instantiate
 from accordant.model.term import INT, AtMost, Var, exists, free_variables
 from accordant.pipeline.modules import module_of
+from accordant.typecheck import checked, walk
+from accordant.typecheck.scopes import rebound
 from accordant_runtime.constants import broken_assumptions
 from msgspec.structs import replace
 

@@ -1,1 +1,1 @@
-"""Tests of the runtime room."""
+"""The runtime's contract with generated modules, and the simulator."""

@@ -111,8 +111,8 @@ def _imports(path: Path, content: bytes | None) -> list[str]:
     """Return the texts of the files that a spec imports. Most specs need no parser for that."""
     if content is None or not re.search(rb"\bimport\b", content.replace(b"\0", b"")):  # or UTF-16
         return []
-    from accordant.check.imports import imported
     from accordant.syntax.parser import source_of
+    from accordant.typecheck.imports import imported
 
     try:
         return [source.text for source in imported(source_of(str(path), decode(content)))]

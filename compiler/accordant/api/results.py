@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from accordant.document import common
     from accordant.report.ci.outcome import Outcome
     from accordant.report.html.document import Part, Tone
-    from accordant.translation.result import Check
+    from accordant.validation.result import Check
     from accordant.verdict import Status
 
 

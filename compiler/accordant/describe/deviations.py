@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.check import checked
 from accordant.conformance.explain import Difference, Nearest
 from accordant.conformance.trace import Deviates
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled
 from accordant.model.text import show_term
+from accordant.typecheck import checked
 
 
 def _places(compiled: Compiled, near: Nearest) -> list[tuple[Span, str]]:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from accordant.document import modules as doc
 from accordant.report.text.validation import TRUSTED
-from accordant.translation.result import Check, Difference, Validation
+from accordant.validation.result import Check, Difference, Validation
 
 
 def validation(checks: Sequence[Check], out_of_time: bool = False) -> doc.Validated:

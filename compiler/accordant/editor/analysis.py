@@ -11,15 +11,15 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
-from accordant.check import checked
-from accordant.check.declarations import Declarations
-from accordant.check.protocol import survey
-from accordant.check.uses import Place, Use
 from accordant.diagnostics import Diagnostic, Diagnostics, Label, Span
 from accordant.editor.entities import Entity, entities, imported_entities
 from accordant.editor.text import Text
 from accordant.syntax.format import laid_out
 from accordant.syntax.parser import read
+from accordant.typecheck import checked
+from accordant.typecheck.declarations import Declarations
+from accordant.typecheck.protocol import survey
+from accordant.typecheck.uses import Place, Use
 
 
 @dataclass(frozen=True, slots=True)

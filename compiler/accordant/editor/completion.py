@@ -12,16 +12,16 @@ from typing import Final
 
 from lsprotocol import types
 
-from accordant.check.builtins import BUILTINS
-from accordant.check.protocol import uses_in
-from accordant.check.types import Type
-from accordant.check.uses import Place
 from accordant.diagnostics import Diagnostics, Source
 from accordant.editor.analysis import Analysis
 from accordant.editor.entities import Entity, Kind
 from accordant.editor.fragment import fragment
 from accordant.editor.text import Text
 from accordant.syntax.parser import keywords, parse
+from accordant.typecheck.builtins import BUILTINS
+from accordant.typecheck.protocol import uses_in
+from accordant.typecheck.types import Type
+from accordant.typecheck.uses import Place
 
 _NOBODY: Final = "nobody_is_called_so"
 

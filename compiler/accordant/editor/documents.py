@@ -20,11 +20,11 @@ from typing import Any, Final, TypeVar
 
 from lsprotocol import types
 
-from accordant.check.uses import Place
 from accordant.diagnostics import Diagnostic, Span
 from accordant.editor.analysis import Analysis, analyse
 from accordant.editor.incremental import glance
 from accordant.editor.text import Shift, Text
+from accordant.typecheck.uses import Place
 
 T = TypeVar("T")
 

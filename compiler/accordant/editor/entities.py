@@ -13,10 +13,10 @@ from enum import StrEnum
 from textwrap import dedent
 from typing import assert_never
 
-from accordant.check.declarations import Declarations, Declared, Routine, routines_of
-from accordant.check.uses import Place, place_of
 from accordant.diagnostics import Span
 from accordant.syntax import tree
+from accordant.typecheck.declarations import Declarations, Declared, Routine, routines_of
+from accordant.typecheck.uses import Place, place_of
 
 _LONGEST = 24
 """Lines of a formula that are shown."""

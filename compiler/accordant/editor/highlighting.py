@@ -8,11 +8,11 @@ from typing import Final
 
 from lsprotocol import types
 
-from accordant.check.builtins import BUILTINS
 from accordant.editor.analysis import Analysis
 from accordant.editor.capabilities import TOKENS
 from accordant.editor.entities import Kind
 from accordant.syntax.words import WORD_TYPES
+from accordant.typecheck.builtins import BUILTINS
 
 _Type = types.SemanticTokenTypes
 _KINDS: Final = {

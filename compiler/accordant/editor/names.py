@@ -9,16 +9,16 @@ from typing import Final
 
 from lsprotocol import types
 
-from accordant.check import declarations
-from accordant.check.builtins import BUILTINS
-from accordant.check.mentions import mentions as words_in
-from accordant.check.uses import Place
 from accordant.diagnostics import Span
 from accordant.editor.analysis import Analysis, analyse
 from accordant.editor.documents import View
 from accordant.editor.entities import Entity, Kind
 from accordant.editor.text import Text
 from accordant.syntax.words import RESERVED, WORD_TYPES
+from accordant.typecheck import declarations
+from accordant.typecheck.builtins import BUILTINS
+from accordant.typecheck.mentions import mentions as words_in
+from accordant.typecheck.uses import Place
 
 _WORDS: Final = {
     "now": "the node's clock in milliseconds, constant during a step",

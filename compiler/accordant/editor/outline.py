@@ -7,10 +7,10 @@ from typing import assert_never
 
 from lsprotocol import types
 
-from accordant.check.declarations import Declared, routines_of
 from accordant.diagnostics import Span
 from accordant.editor.text import Text
 from accordant.syntax import tree
+from accordant.typecheck.declarations import Declared, routines_of
 
 _PROPERTY = types.SymbolKind.Property
 

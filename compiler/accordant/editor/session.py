@@ -18,7 +18,6 @@ from pygls.exceptions import JsonRpcException
 from pygls.lsp.server import LanguageServer
 from pygls.uris import from_fs_path, to_fs_path
 
-from accordant.check.imports import imported
 from accordant.diagnostics import Code, Diagnostic, Severity, Source
 from accordant.editor import highlighting, names
 from accordant.editor.capabilities import CANCEL, REPORT, SHOW, VERIFY
@@ -28,6 +27,7 @@ from accordant.editor.outline import outline
 from accordant.editor.text import UTF_16, Shift, Text
 from accordant.editor.verdicts import Data, claims, verdicts, whole
 from accordant.editor.verification import VerificationError, verify
+from accordant.typecheck.imports import imported
 
 _MOST: Final = 500
 """Mistakes of a file that are told."""

@@ -13,9 +13,9 @@ from typing import Final
 
 from lsprotocol import types
 
-from accordant.check.uses import Place
 from accordant.diagnostics import Source, Span
 from accordant.syntax.parser import source_of
+from accordant.typecheck.uses import Place
 
 UTF_16: Final = str(types.PositionEncodingKind.Utf16.value)
 _UNITS: Final[Mapping[str, Callable[[str], int]]] = {

@@ -12,14 +12,14 @@ import textwrap
 from collections.abc import Iterator
 from dataclasses import replace
 
-from accordant.check import checked
-from accordant.check.types import RoleType
 from accordant.diagnostics import Span
 from accordant.emit.document import INDENT
 from accordant.emit.expressions import Expressions
 from accordant.emit.scopes import Names
 from accordant.emit.text import WIDTH, docstring, literal
 from accordant.emit.wrap import wrap
+from accordant.typecheck import checked
+from accordant.typecheck.types import RoleType
 
 _BROKEN = "the cluster breaks an assumption of the spec:"
 

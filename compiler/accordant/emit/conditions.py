@@ -7,13 +7,13 @@ conjunct. Questions are asked right before the condition that depends on the ans
 
 from __future__ import annotations
 
-from accordant.check import checked
 from accordant.emit.expressions import Code
 from accordant.emit.frame import Frame
 from accordant.emit.precedence import Strength
 from accordant.emit.simplify import asks, conjuncts
 from accordant.emit.text import literal
 from accordant.emit.traits import is_simple
+from accordant.typecheck import checked
 
 
 class Conditions(Frame):

@@ -13,14 +13,14 @@ from typing import Any, Final, get_args
 
 from msgspec.structs import replace
 
-from accordant.check import checked
-from accordant.check.types import BoolType, RecordType, RoleType, Type
-from accordant.check.walk import everything, expanded, parts, rewritten
 from accordant.emit.expressions import Code, Expressions, Generator, ranges
 from accordant.emit.precedence import Strength
 from accordant.emit.scopes import Names
 from accordant.emit.text import comment, docstring, literal, source_line
 from accordant.emit.wrap import wrap
+from accordant.typecheck import checked
+from accordant.typecheck.types import BoolType, RecordType, RoleType, Type
+from accordant.typecheck.walk import everything, expanded, parts, rewritten
 
 _Loops = list[tuple[str, Type]]
 """The names that loops bind, each with the type that its loop goes through."""

@@ -14,10 +14,10 @@ from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace
 
-from accordant.check import checked
-from accordant.check.types import SetType
-from accordant.check.walk import all_statements, rewritten
 from accordant.emit.simplify import Statements, asks, locals_in, variables_read, walk
+from accordant.typecheck import checked
+from accordant.typecheck.types import SetType
+from accordant.typecheck.walk import all_statements, rewritten
 
 _T = TypeVar("_T")
 

@@ -6,11 +6,11 @@ import textwrap
 from collections import defaultdict
 from collections.abc import Iterator
 
-from accordant.check import checked
 from accordant.emit.open_roles import fixed_roles
 from accordant.emit.scopes import Names
 from accordant.emit.text import WIDTH, literal
 from accordant.emit.wrap import wrap
+from accordant.typecheck import checked
 
 _ORDERS = {
     "at most once": "each send is delivered at most once",

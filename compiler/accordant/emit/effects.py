@@ -14,12 +14,12 @@ from typing import Any, assert_never
 
 from msgspec.structs import replace
 
-from accordant.check import checked
-from accordant.check.types import MapType, Type
-from accordant.check.walk import all_statements, own_expressions, rewritten
 from accordant.emit.lists import holds_lists
 from accordant.emit.sets import holds_sets
 from accordant.emit.simplify import Statements, variables_read, walk
+from accordant.typecheck import checked
+from accordant.typecheck.types import MapType, Type
+from accordant.typecheck.walk import all_statements, own_expressions, rewritten
 
 MAX_REPEATED = 2
 """How many effects before a branching at the end may be repeated in each branch."""

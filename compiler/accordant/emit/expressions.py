@@ -12,8 +12,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias, assert_never
 
-from accordant.check import checked
-from accordant.check.types import (
+from accordant.emit import types
+from accordant.emit.precedence import Strength
+from accordant.emit.scopes import Names
+from accordant.emit.sets import in_order
+from accordant.emit.traits import is_constant, is_simple, is_total, needs_cluster, needs_now
+from accordant.emit.values import frozen
+from accordant.typecheck import checked
+from accordant.typecheck.types import (
     EnumType,
     ListType,
     MapType,
@@ -25,13 +31,7 @@ from accordant.check.types import (
     UnionType,
     element_type,
 )
-from accordant.check.walk import rewritten
-from accordant.emit import types
-from accordant.emit.precedence import Strength
-from accordant.emit.scopes import Names
-from accordant.emit.sets import in_order
-from accordant.emit.traits import is_constant, is_simple, is_total, needs_cluster, needs_now
-from accordant.emit.values import frozen
+from accordant.typecheck.walk import rewritten
 
 
 @dataclass(frozen=True, slots=True)

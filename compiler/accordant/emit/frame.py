@@ -6,11 +6,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import assert_never
 
-from accordant.check import checked
-from accordant.check.types import RecordType, Type
 from accordant.emit.expressions import Expressions
 from accordant.emit.names import Scope
 from accordant.emit.simplify import Statements, locals_in, walk
+from accordant.typecheck import checked
+from accordant.typecheck.types import RecordType, Type
 
 
 @dataclass(slots=True)

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import assert_never
 
-from accordant.check import checked
-from accordant.check.walk import all_statements, bindings
 from accordant.emit import names as python_names
 from accordant.emit.copies import without_copies
 from accordant.emit.effects import durability
@@ -18,6 +16,8 @@ from accordant.emit.statements import Body
 from accordant.emit.text import comment, comments, docstring, source_line
 from accordant.emit.traits import needs_now
 from accordant.emit.wrap import wrap
+from accordant.typecheck import checked
+from accordant.typecheck.walk import all_statements, bindings
 
 
 def rendered(lines: Lines, indent: int) -> list[str]:

@@ -23,11 +23,11 @@ from typing import Final
 from msgspec import NODEFAULT, Struct
 from msgspec.structs import replace
 
-from accordant.check import checked
-from accordant.check.types import EnumType, OrderedType, QuorumType, RecordType
-from accordant.check.walk import bindings, rewritten
 from accordant.emit.effects import durability, given_up
 from accordant.emit.scopes import build_names
+from accordant.typecheck import checked
+from accordant.typecheck.types import EnumType, OrderedType, QuorumType, RecordType
+from accordant.typecheck.walk import bindings, rewritten
 
 IGNORED: Final[dict[type, tuple[str, ...]]] = {
     checked.Variable: ("arity",),  # only how a constant is written

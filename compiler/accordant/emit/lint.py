@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from accordant.check import checked
-from accordant.check.types import EnumType, ListType, UnionType, components
 from accordant.emit.scopes import Names
 from accordant.emit.simplify import executable
+from accordant.typecheck import checked
+from accordant.typecheck.types import EnumType, ListType, UnionType, components
 
 PlaceKey = str | int
 """The state, a variable's name, or a binding's number."""

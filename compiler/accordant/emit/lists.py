@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from accordant.check import checked
-from accordant.check.types import ListType
 from accordant.emit import types
+from accordant.typecheck import checked
+from accordant.typecheck.types import ListType
 
 HELPERS: Final = {
     "_DurableLists": '''\

@@ -6,20 +6,6 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path, PurePosixPath
 
-from accordant.check import checked
-from accordant.check.types import (
-    BoolType,
-    EnumType,
-    IntType,
-    OpaqueType,
-    OptionType,
-    OrderedType,
-    RecordType,
-    RoleType,
-    TupleType,
-    Type,
-    UnionType,
-)
 from accordant.diagnostics import Span
 from accordant.emit import driver, lists, shared, types, upgrades, values
 from accordant.emit.assumptions import assumptions
@@ -42,6 +28,20 @@ from accordant.emit.sets import NESTED_ORDER_HELPER, order_helper
 from accordant.emit.text import cleaned, comment, comments, declared_at, docstring, has_doc, literal
 from accordant.emit.type_table import type_table
 from accordant.emit.wrap import wrap
+from accordant.typecheck import checked
+from accordant.typecheck.types import (
+    BoolType,
+    EnumType,
+    IntType,
+    OpaqueType,
+    OptionType,
+    OrderedType,
+    RecordType,
+    RoleType,
+    TupleType,
+    Type,
+    UnionType,
+)
 
 _IMPORTS = {
     "collections.abc": ("Hashable", "Iterable", "Mapping"),

@@ -15,7 +15,7 @@ import sys
 from collections.abc import Hashable, Iterable
 from pathlib import PurePath
 
-from accordant.check.suggestions import snake_case
+from accordant.typecheck.suggestions import snake_case
 
 
 def _words(text: str) -> frozenset[str]:

@@ -6,7 +6,10 @@ annotation `Hashable` admits None and NaN, so a type checker cannot enforce that
 
 from __future__ import annotations
 
-from accordant.check.types import (
+from accordant.emit.frame import Lines
+from accordant.emit.scopes import Names
+from accordant.emit.text import literal
+from accordant.typecheck.types import (
     ListType,
     MapType,
     OpaqueType,
@@ -17,9 +20,6 @@ from accordant.check.types import (
     Type,
     UnionType,
 )
-from accordant.emit.frame import Lines
-from accordant.emit.scopes import Names
-from accordant.emit.text import literal
 
 HELPER = '''\
 def _check_opaque(value: object, where: str) -> None:

@@ -24,13 +24,20 @@ from collections.abc import Iterable, Iterator
 from pathlib import PurePath
 from typing import TypeAlias
 
-from accordant.check import checked
-from accordant.check.types import OrderedType, QuorumType, RoleType, Type, components, has_default
-from accordant.check.walk import all_statements, everything, own_expressions
 from accordant.diagnostics import Span
 from accordant.emit.scopes import Names
 from accordant.emit.shared import signature
 from accordant.emit.simplify import executable, expressions_in
+from accordant.typecheck import checked
+from accordant.typecheck.types import (
+    OrderedType,
+    QuorumType,
+    RoleType,
+    Type,
+    components,
+    has_default,
+)
+from accordant.typecheck.walk import all_statements, everything, own_expressions
 
 _Use: TypeAlias = tuple[RoleType, Span, str]
 

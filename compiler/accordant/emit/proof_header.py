@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from accordant.check import checked
-from accordant.check.walk import all_statements
+from accordant.typecheck import checked
+from accordant.typecheck.walk import all_statements
 
 
 def claims(protocol: checked.Protocol, model_checked: Collection[str] = ()) -> bool:

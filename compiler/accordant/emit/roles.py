@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from accordant.check import checked
-from accordant.check.types import ListType, MapType, OpaqueType, OptionType, SetType, Type
 from accordant.emit import types
 from accordant.emit.effects import durability
 from accordant.emit.expressions import Expressions
@@ -17,6 +15,8 @@ from accordant.emit.sets import holds_sets
 from accordant.emit.text import comment, comments, docstring, literal, source_line
 from accordant.emit.values import accepted_constant
 from accordant.emit.wrap import wrap
+from accordant.typecheck import checked
+from accordant.typecheck.types import ListType, MapType, OpaqueType, OptionType, SetType, Type
 
 
 class RoleWriter:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from accordant.check import checked
 from accordant.emit import names as python_names
 from accordant.emit import types
 from accordant.emit.copies import without_copies
@@ -16,6 +15,7 @@ from accordant.emit.statements import Body
 from accordant.emit.text import comment, declared_at, docstring
 from accordant.emit.traits import needs_cluster, needs_now
 from accordant.emit.wrap import wrap
+from accordant.typecheck import checked
 
 
 def functions(protocol: checked.Protocol, names: Names, place: str) -> list[str]:

@@ -7,9 +7,12 @@ import keyword
 from dataclasses import dataclass
 from functools import cached_property
 
-from accordant.check import checked
-from accordant.check.suggestions import snake_case
-from accordant.check.types import (
+from accordant.emit import names
+from accordant.emit.names import Scope
+from accordant.emit.simplify import called, executable
+from accordant.typecheck import checked
+from accordant.typecheck.suggestions import snake_case
+from accordant.typecheck.types import (
     EnumType,
     ListType,
     MapType,
@@ -18,10 +21,7 @@ from accordant.check.types import (
     RoleType,
     Type,
 )
-from accordant.check.walk import all_statements
-from accordant.emit import names
-from accordant.emit.names import Scope
-from accordant.emit.simplify import called, executable
+from accordant.typecheck.walk import all_statements
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from accordant.check import checked
-from accordant.check.types import SetType, Type, has_collection, has_integer
 from accordant.emit import types
+from accordant.typecheck import checked
+from accordant.typecheck.types import SetType, Type, has_collection, has_integer
 
 HELPER = '''\
 class _DurableSets:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from accordant.check import checked
-from accordant.check.types import IntType, MapType, OrderedType, RoleType, Type
 from accordant.emit import types
 from accordant.emit.expressions import Expressions
 from accordant.emit.frame import Lines
@@ -14,6 +12,8 @@ from accordant.emit.scopes import Names
 from accordant.emit.text import comments, docstring, has_doc, literal
 from accordant.emit.values import accepted
 from accordant.emit.wrap import wrap
+from accordant.typecheck import checked
+from accordant.typecheck.types import IntType, MapType, OrderedType, RoleType, Type
 
 HELPERS: Final = {
     "_apply": '''\

@@ -11,8 +11,8 @@ from typing import assert_never
 
 from msgspec.structs import replace
 
-from accordant.check import checked
-from accordant.check.walk import all_statements, bindings, own_expressions, parts
+from accordant.typecheck import checked
+from accordant.typecheck.walk import all_statements, bindings, own_expressions, parts
 
 Statements = tuple[checked.Statement, ...]
 

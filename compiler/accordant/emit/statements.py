@@ -8,18 +8,6 @@ from __future__ import annotations
 
 from typing import assert_never
 
-from accordant.check import checked
-from accordant.check.types import (
-    ListType,
-    MapType,
-    OptionType,
-    OrderedType,
-    SetType,
-    Type,
-    UnionType,
-    components,
-)
-from accordant.check.walk import all_statements, bindings
 from accordant.emit import types
 from accordant.emit.conditions import Conditions
 from accordant.emit.effects import Durability, Place, fits_literal, is_effect, with_stable_keys
@@ -41,6 +29,18 @@ from accordant.emit.simplify import (
 from accordant.emit.text import literal
 from accordant.emit.traits import is_simple, needs_now
 from accordant.emit.values import thawed
+from accordant.typecheck import checked
+from accordant.typecheck.types import (
+    ListType,
+    MapType,
+    OptionType,
+    OrderedType,
+    SetType,
+    Type,
+    UnionType,
+    components,
+)
+from accordant.typecheck.walk import all_statements, bindings
 
 
 class Body(Conditions):

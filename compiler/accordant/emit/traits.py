@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from accordant.check import checked
-from accordant.check.types import QuorumType, RoleType
+from accordant.typecheck import checked
+from accordant.typecheck.types import QuorumType, RoleType
 
 
 def needs_cluster(function: checked.Function) -> bool:

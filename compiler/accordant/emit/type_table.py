@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import assert_never
 
-from accordant.check import checked
-from accordant.check import types as t
 from accordant.emit.scopes import Names
 from accordant.emit.shared import signature
 from accordant.emit.text import literal
 from accordant.emit.wrap import wrap
+from accordant.typecheck import checked
+from accordant.typecheck import types as t
 
 
 def type_table(protocol: checked.Protocol, names: Names) -> list[str]:

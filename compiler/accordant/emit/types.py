@@ -10,7 +10,8 @@ from __future__ import annotations
 
 from typing import assert_never
 
-from accordant.check.types import (
+from accordant.emit.scopes import Names
+from accordant.typecheck.types import (
     BoolType,
     EnumType,
     IntType,
@@ -27,7 +28,6 @@ from accordant.check.types import (
     Type,
     UnionType,
 )
-from accordant.emit.scopes import Names
 
 
 def fixed(type_: Type, names: Names) -> str:

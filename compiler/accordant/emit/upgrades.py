@@ -10,11 +10,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
-from accordant.check import checked
 from accordant.emit.identity import spec_hash
 from accordant.emit.text import docstring, literal
 from accordant.emit.wrap import wrap
 from accordant.syntax import digest
+from accordant.typecheck import checked
 
 Direction: TypeAlias = Literal["upgrade", "rollback"]
 

@@ -9,7 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from accordant.check.types import (
+from accordant.emit import types
+from accordant.emit.scopes import Names
+from accordant.emit.text import literal
+from accordant.typecheck.types import (
     ListType,
     MapType,
     OptionType,
@@ -18,9 +21,6 @@ from accordant.check.types import (
     Type,
     has_collection,
 )
-from accordant.emit import types
-from accordant.emit.scopes import Names
-from accordant.emit.text import literal
 
 HELPERS: Final = {
     "_at": '''\

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from accordant.check import checked, types
 from accordant.lower.context import Context
 from accordant.lower.temporal_symbols import earlier
 from accordant.lower.values import Columns, Names, OptionValue, all_equal
@@ -32,6 +31,7 @@ from accordant.model.term import (
     ite,
     negation,
 )
+from accordant.typecheck import checked, types
 
 
 def units(clocks: checked.Clocks | None) -> int:

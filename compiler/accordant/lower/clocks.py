@@ -29,7 +29,6 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types
 from accordant.lower.clock_terms import (
     clock_symbol,
     deadline_after,
@@ -74,6 +73,7 @@ from accordant.model.term import (
     ite,
     negation,
 )
+from accordant.typecheck import checked, types
 
 
 def with_clocks(storage: Storage, protocol: checked.Protocol, model: Model) -> Model:

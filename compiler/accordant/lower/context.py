@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from pathlib import PurePath
 from typing import Final, assert_never
 
-from accordant.check import checked, types, walk
 from accordant.diagnostics import Span
 from accordant.lower import values
 from accordant.lower.option_contents import described
@@ -47,6 +46,7 @@ from accordant.model.term import (
     implication,
     subterms,
 )
+from accordant.typecheck import checked, types, walk
 
 INDEX: Final = "index in range"
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from functools import cache, reduce
 from typing import TypeAlias, assert_never
 
-from accordant.check import checked, types
 from accordant.lower import values
 from accordant.lower.context import INDEX, Context
 from accordant.lower.values import (
@@ -43,6 +42,7 @@ from accordant.model.term import (
     ite,
     negation,
 )
+from accordant.typecheck import checked, types
 
 Data: TypeAlias = (
     checked.ListValue

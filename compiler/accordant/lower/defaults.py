@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from accordant.check import checked, types
 from accordant.lower.data import default_value
 from accordant.lower.expressions import Scope
 from accordant.lower.storage import Storage
 from accordant.lower.values import MapValue, Names, SymbolicValue
 from accordant.model.term import Term
+from accordant.typecheck import checked, types
 
 
 def initial_value(

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Literal
 
-from accordant.check import checked, types
 from accordant.lower import values
 from accordant.lower.handlers import HandlerScope
 from accordant.lower.shapes import has_set_sort
@@ -13,6 +12,7 @@ from accordant.lower.values import SymbolicValue, unflatten
 from accordant.model.system import FieldParameters
 from accordant.model.tags import well_formed
 from accordant.model.term import BOOL, TRUE, Term, conjuncts, implication
+from accordant.typecheck import checked, types
 
 
 def bind_fields(

@@ -12,8 +12,6 @@ from typing import assert_never
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types, walk
-from accordant.check.finiteness import is_nested_set
 from accordant.lower import values
 from accordant.lower.clock_terms import compare_clocks, lower_deadline, lower_now
 from accordant.lower.context import Context
@@ -69,6 +67,8 @@ from accordant.model.term import (
     negation,
     summation,
 )
+from accordant.typecheck import checked, types, walk
+from accordant.typecheck.finiteness import is_nested_set
 
 
 class Scope(Context):

@@ -10,7 +10,6 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.check import checked
 from accordant.lower.context import has_index
 from accordant.lower.expressions import Scope
 from accordant.lower.values import SymbolicValue, all_equal
@@ -29,6 +28,7 @@ from accordant.model.term import (
     implication,
     negation,
 )
+from accordant.typecheck import checked
 
 
 @dataclass(frozen=True, slots=True)

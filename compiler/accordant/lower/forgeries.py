@@ -15,7 +15,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.check import checked
 from accordant.lower.assignments import Loop
 from accordant.lower.events import bind_fields
 from accordant.lower.handlers import HandlerScope
@@ -24,6 +23,7 @@ from accordant.lower.values import Names
 from accordant.model import system
 from accordant.model.system import Action
 from accordant.model.term import TRUE, Apply, Sort, Var, conjunction
+from accordant.typecheck import checked
 
 
 def forgeries(storage: Storage, protocol: checked.Protocol, role: checked.Role) -> Iterator[Action]:

@@ -24,7 +24,6 @@ from typing import assert_never
 
 from msgspec.structs import replace
 
-from accordant.check import checked
 from accordant.lower import values
 from accordant.lower.assignments import Assigned, Loop, assign, clear
 from accordant.lower.defaults import initial_value
@@ -73,6 +72,7 @@ from accordant.model.term import (
     implication,
     negation,
 )
+from accordant.typecheck import checked
 
 
 class HandlerScope(StepScope):

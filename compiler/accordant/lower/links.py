@@ -20,7 +20,6 @@ from typing import Any, Final, TypeVar, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
-from accordant.check import checked
 from accordant.diagnostics import Code, Diagnostic, Span, SpecError
 from accordant.lower.axioms import order_axioms
 from accordant.lower.expressions import Scope
@@ -75,6 +74,7 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
+from accordant.typecheck import checked
 
 _Node = TypeVar("_Node")
 _TERMS: Final = get_args(Term)

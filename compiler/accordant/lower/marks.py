@@ -23,8 +23,8 @@ from typing import Any, Literal, TypeAlias, TypeVar, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from accordant.check import checked, types, walk
-from accordant.check.checked import Expression, Statement
+from accordant.typecheck import checked, types, walk
+from accordant.typecheck.checked import Expression, Statement
 
 _T = TypeVar("_T")
 _Signature: TypeAlias = checked.Request | checked.Output

@@ -11,7 +11,6 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from accordant.check import checked
 from accordant.lower.defaults import initial_value
 from accordant.lower.events import bind_fields
 from accordant.lower.handlers import HandlerScope
@@ -25,6 +24,7 @@ from accordant.model.layout import VariableLayout, symbols_in
 from accordant.model.objects import Stage
 from accordant.model.system import Action, Linearizability, Model, Requested, Update
 from accordant.model.term import BOOL, TRUE, conjunction
+from accordant.typecheck import checked
 
 
 def with_objects(storage: Storage, protocol: checked.Protocol, model: Model) -> Model:

@@ -14,7 +14,6 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.check import checked, walk
 from accordant.diagnostics import Span
 from accordant.model.system import Action, Assertion, Content, Received, Requested, TimedOut
 from accordant.model.term import (
@@ -29,6 +28,7 @@ from accordant.model.term import (
     free_variables,
     negation,
 )
+from accordant.typecheck import checked, walk
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.check import checked
 from accordant.lower.expressions import Scope
 from accordant.lower.storage import Storage
 from accordant.model.forms import Names
 from accordant.model.system import Axiom
 from accordant.model.term import ZERO, Apply, at_most
+from accordant.typecheck import checked
 
 
 def parameter_axioms(storage: Storage, protocol: checked.Protocol) -> Iterator[Axiom]:

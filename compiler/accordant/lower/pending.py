@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from accordant.check import checked
 from accordant.lower import values
 from accordant.lower.context import Context
 from accordant.lower.histories import Recorded, is_sent_set
@@ -30,6 +29,7 @@ from accordant.model.term import (
     conjunction,
     negation,
 )
+from accordant.typecheck import checked
 
 
 def lower_pending(

@@ -23,7 +23,6 @@ from typing import assert_never
 
 from msgspec.structs import replace
 
-from accordant.check import checked
 from accordant.diagnostics import SpecError
 from accordant.lower.axioms import sort_axioms
 from accordant.lower.clock_terms import firing
@@ -90,6 +89,7 @@ from accordant.model.term import (
     free_among,
     negation,
 )
+from accordant.typecheck import checked
 
 
 def lower(protocol: checked.Protocol) -> Model:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from accordant.check import checked, types, walk
 from accordant.lower.expressions import Scope
 from accordant.lower.storage import Storage
 from accordant.lower.values import Names
@@ -12,6 +11,7 @@ from accordant.model import system
 from accordant.model.layout import Variant, leaves
 from accordant.model.system import Action, GivenField, Trigger
 from accordant.model.term import TRUE, Element, Term, Var
+from accordant.typecheck import checked, types, walk
 
 
 def lower_scenario(

@@ -7,11 +7,11 @@ from typing import assert_never
 
 from msgspec.structs import replace
 
-from accordant.check import types
 from accordant.model.layout import Flat, Leaf, Product, Variant, leaves
 from accordant.model.sorts import DeclaredSort, ListSort, MapSort
 from accordant.model.tags import blank_of
 from accordant.model.term import BOOL, FALSE, INT, Apply, Sort, Symbol, Term
+from accordant.typecheck import types
 
 
 class Shapes:

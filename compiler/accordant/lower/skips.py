@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from accordant.check import checked
 from accordant.lower.events import bind_fields
 from accordant.lower.handlers import HandlerScope
 from accordant.lower.histories import recorded
@@ -36,6 +35,7 @@ from accordant.model.term import (
     exists,
     negation,
 )
+from accordant.typecheck import checked
 
 _Receivers = list[tuple[Action, system.Received]]
 

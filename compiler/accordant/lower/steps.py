@@ -6,8 +6,6 @@ from collections import ChainMap
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from accordant.check import checked, types
-from accordant.check.extremes import commits
 from accordant.diagnostics import Span
 from accordant.lower import values
 from accordant.lower.assignments import Loop, Place
@@ -45,6 +43,8 @@ from accordant.model.term import (
     implication,
     ite,
 )
+from accordant.typecheck import checked, types
+from accordant.typecheck.extremes import commits
 
 _PREDICATES = types.OptionType | types.SetType
 

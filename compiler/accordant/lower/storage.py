@@ -11,8 +11,6 @@ from typing import Literal, assert_never
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types
-from accordant.check.suggestions import snake_case
 from accordant.diagnostics import Span
 from accordant.lower.shapes import Shapes, has_set_sort
 from accordant.lower.values import SymbolicValue
@@ -50,6 +48,8 @@ from accordant.model.sorts import (
     SortKind,
 )
 from accordant.model.term import BOOL, INT, Sort, Symbol, SymbolKind, Term, Var
+from accordant.typecheck import checked, types
+from accordant.typecheck.suggestions import snake_case
 
 PHASES = ("Fresh", "Down", "Up")
 """The phases of a node whose role handles `start` or `recover`: before its first step, after

@@ -13,7 +13,6 @@ from itertools import combinations_with_replacement
 
 from msgspec.structs import replace
 
-from accordant.check import checked
 from accordant.lower.expressions import Scope
 from accordant.lower.storage import Storage
 from accordant.lower.values import Names, all_equal
@@ -41,6 +40,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
+from accordant.typecheck import checked
 
 
 def with_histories(storage: Storage, model: Model) -> Model:

@@ -7,12 +7,12 @@ from typing import Any, TypeVar, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from accordant.check import checked, walk
 from accordant.lower.context import Context
 from accordant.lower.storage import DeclaredHistory
 from accordant.model.history import history_symbol
 from accordant.model.tags import padded
 from accordant.model.term import BOOL, Apply, Symbol, Term, conjunction
+from accordant.typecheck import checked, walk
 
 _Layout = TypeVar("_Layout")
 

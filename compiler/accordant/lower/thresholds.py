@@ -7,7 +7,6 @@ from typing import Literal, assert_never
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types
 from accordant.lower.expressions import Scope
 from accordant.lower.membership import without_sets
 from accordant.lower.storage import Storage, faulty_symbol, relative_sort
@@ -23,6 +22,7 @@ from accordant.model.term import (
     Sort,
     Term,
 )
+from accordant.typecheck import checked, types
 
 
 def lower_quorum(storage: Storage, quorum: checked.Quorum) -> system.QuorumLayout:

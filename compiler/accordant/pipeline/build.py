@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from accordant.check.growth import growing
 from accordant.describe.common import spec_header
 from accordant.describe.validation import validation as described
 from accordant.describe.verify import verification
@@ -31,7 +30,8 @@ from accordant.pipeline.upgrade_records import recorded
 from accordant.pipeline.validator_run import Validated, validated
 from accordant.report.text import independent_checks as rechecks
 from accordant.report.text import validation as wording
-from accordant.translation.result import Check
+from accordant.typecheck.growth import growing
+from accordant.validation.result import Check
 from accordant.verdict import Report, Status
 
 if TYPE_CHECKING:

@@ -6,13 +6,13 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from accordant import verdict
-from accordant.check import checked, types
 from accordant.interpreter.conversion import Unconvertible, convert
 from accordant.interpreter.machine import Step
 from accordant.interpreter.state import Instance
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Type, Undecided, Value
 from accordant.pipeline.interpreted_traces import Reader
+from accordant.typecheck import checked, types
 from accordant.upgrade import Composed
 from accordant.upgrade.gates import symbol_of
 

@@ -14,7 +14,7 @@ from accordant import library
 from accordant.options.kinds import PathLike, path_of
 
 if TYPE_CHECKING:
-    from accordant.check import checked
+    from accordant.typecheck import checked
 
 
 def load(module: PathLike | ModuleType) -> Any:

@@ -25,7 +25,7 @@ from accordant.options.settings import UpgradeSettings
 from accordant.pipeline.module_source import ModuleSource, assigned, read_module, spec_of
 from accordant.pipeline.upgrade_plan import plan_of
 from accordant.pipeline.upgrade_records import recorded
-from accordant.translation.result import Check
+from accordant.validation.result import Check
 
 NAME: Final = "tables and other code"
 """The name of the check."""

@@ -12,7 +12,7 @@ from accordant.deadline import Deadline, OutOfTime, limited
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
 from accordant.pipeline.calls import Call
-from accordant.translation.result import Check, Status, Validation
+from accordant.validation.result import Check, Status, Validation
 
 _ROUNDING: Final = 0.05
 """The solver's timer counts whole milliseconds on another clock, so it may fire a little early."""
@@ -52,7 +52,7 @@ def validated(source: str, one: Compiled, seconds: float, cached: bool, call: Ca
 
 
 def _run(source: str, one: Compiled, seconds: float, call: Call) -> Validated:
-    from accordant.translation.validator import validate
+    from accordant.validation.validator import validate
 
     deadline, done = Deadline(seconds), dict[str, Check]()
 

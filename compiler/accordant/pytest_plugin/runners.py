@@ -24,7 +24,6 @@ from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.contract import Module
 from accordant_runtime.load import LoadError, ModuleLike, load, locate
 
-from accordant.check.imports import imported
 from accordant.conformance import CheckingError, Monitor
 from accordant.conformance.recorded import TraceError, read_recording, trace_files
 from accordant.conformance.trace import (
@@ -47,6 +46,7 @@ from accordant.report.text.trace import HEADLINES
 from accordant.syntax import load as load_spec
 from accordant.testing.model_based.cast import TIMEOUT, Cast, Player
 from accordant.testing.model_based.connection import PlayError
+from accordant.typecheck.imports import imported
 
 Body: TypeAlias = Callable[[Any], Awaitable[None]]
 

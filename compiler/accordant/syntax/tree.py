@@ -1,9 +1,9 @@
 """The syntax tree: a spec as it was written, names not yet resolved.
 
-Every node is frozen and has the span it came from. Nothing here knows what a name
-means; `accordant.check` turns this tree into the checked one. The module is as long as the grammar:
-a class for each of its forms, and nothing else. They are `Struct`s: so many dataclasses take a
-tenth of a second to define, each time that a command starts.
+Every node is frozen and has the span it came from. Nothing here knows what a name means;
+`accordant.typecheck` turns this tree into the checked one. The module is as long as the grammar: a
+class for each of its forms, and nothing else. They are `Struct`s: so many dataclasses take a tenth
+of a second to define, each time that a command starts.
 """
 
 from __future__ import annotations

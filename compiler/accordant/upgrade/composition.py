@@ -31,8 +31,6 @@ from itertools import count
 
 from msgspec.structs import replace
 
-from accordant.check import checked
-from accordant.check.finiteness import check_finiteness, uses_integers
 from accordant.diagnostics import Diagnostics, Source
 from accordant.errors import InternalError
 from accordant.frontend import Compiled
@@ -40,6 +38,8 @@ from accordant.lower.protocol import lower
 from accordant.model.system import Model, Requested
 from accordant.model.validate import validate
 from accordant.syntax import parse, tree
+from accordant.typecheck import checked
+from accordant.typecheck.finiteness import check_finiteness, uses_integers
 from accordant.upgrade import terms, texts
 from accordant.upgrade.extension import top_level_names
 from accordant.upgrade.gates import gated

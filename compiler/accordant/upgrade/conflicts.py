@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.check import checked
 from accordant.diagnostics import Span
 from accordant.emit.effects import given_up
+from accordant.typecheck import checked
 from accordant.upgrade.extension import events_of, field_default
 from accordant.upgrade.pairing import Pairing, Place
 from accordant.upgrade.result import Incompatible, incompatible

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.check import checked
 from accordant.emit.open_roles import fixed_roles
 from accordant.emit.scopes import build_names
+from accordant.typecheck import checked
 from accordant.upgrade.composition import Composed
 
 

@@ -12,10 +12,10 @@ from itertools import count
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types
-from accordant.check.checked import Expression
-from accordant.check.types import Type
 from accordant.diagnostics import Span
+from accordant.typecheck import checked, types
+from accordant.typecheck.checked import Expression
+from accordant.typecheck.types import Type
 from accordant.upgrade import terms
 from accordant.upgrade.result import incompatible
 

@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
-from accordant.check import checked, walk
+from accordant.typecheck import checked, walk
 from accordant.upgrade import terms
 from accordant.upgrade.pairing import Place
 from accordant.upgrade.translation import owner_of, signature_of

@@ -11,11 +11,11 @@ from typing import Literal
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types
-from accordant.check.checked import Expression
-from accordant.check.finiteness import uses_integers
 from accordant.diagnostics import Diagnostic, SpecError
 from accordant.emit.effects import durability
+from accordant.typecheck import checked, types
+from accordant.typecheck.checked import Expression
+from accordant.typecheck.finiteness import uses_integers
 from accordant.upgrade import handlers, lemmas, terms, texts
 from accordant.upgrade.claims import Continuity
 from accordant.upgrade.conflicts import conflicts, is_given_up

@@ -8,9 +8,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types, walk
-from accordant.check.checked import Expression
 from accordant.diagnostics import Span
+from accordant.typecheck import checked, types, walk
+from accordant.typecheck.checked import Expression
 from accordant.upgrade import terms
 from accordant.upgrade.extension import events_of
 from accordant.upgrade.pairing import Pairing, state_variable, variables_of

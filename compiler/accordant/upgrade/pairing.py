@@ -9,9 +9,9 @@ from typing import Literal, TypeVar
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types
 from accordant.diagnostics import Code, Diagnostics
 from accordant.emit.effects import durability
+from accordant.typecheck import checked, types
 from accordant.upgrade import terms
 from accordant.upgrade.extension import Extension, field_default, top_level_names
 from accordant.upgrade.result import Incompatible, incompatible

@@ -9,10 +9,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types
-from accordant.check.checked import Expression, Statement
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
+from accordant.typecheck import checked, types
+from accordant.typecheck.checked import Expression, Statement
 from accordant.upgrade import terms, texts
 from accordant.upgrade.pairing import Pair, Pairing, Place, is_stored, variables_of
 from accordant.upgrade.result import Direction, Move, incompatible

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
-from accordant.check import checked
 from accordant.diagnostics import Code, Diagnostic, Label, Span, SpecError
 from accordant.frontend import Compiled
+from accordant.typecheck import checked
 
 Mode: TypeAlias = Literal["rolling", "stop", "rollback"]
 Direction: TypeAlias = Literal["upgrade", "rollback"]

@@ -9,9 +9,9 @@ from typing import Any, TypeVar, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from accordant.check import checked, types
-from accordant.check.checked import Expression
 from accordant.diagnostics import Span
+from accordant.typecheck import checked, types
+from accordant.typecheck.checked import Expression
 
 _T = TypeVar("_T")
 

@@ -9,20 +9,20 @@ from itertools import count
 
 from msgspec.structs import replace
 
-from accordant.check import checked, types, walk
-from accordant.check.bindings import Scope
-from accordant.check.error_type import ERROR
-from accordant.check.expressions import Expressions
-from accordant.check.extremes import check_extremes
-from accordant.check.imports import resolve
-from accordant.check.loops import resolve_loops
-from accordant.check.mode import Mode
-from accordant.check.neighbours import check_handler_counting
-from accordant.check.protocol import vocabulary
-from accordant.check.statements import Statements
 from accordant.diagnostics import Code, Diagnostics, Source, Span
 from accordant.frontend import Compiled
 from accordant.syntax import parse, tree
+from accordant.typecheck import checked, types, walk
+from accordant.typecheck.bindings import Scope
+from accordant.typecheck.error_type import ERROR
+from accordant.typecheck.expressions import Expressions
+from accordant.typecheck.extremes import check_extremes
+from accordant.typecheck.imports import resolve
+from accordant.typecheck.loops import resolve_loops
+from accordant.typecheck.mode import Mode
+from accordant.typecheck.neighbours import check_handler_counting
+from accordant.typecheck.protocol import vocabulary
+from accordant.typecheck.statements import Statements
 from accordant.upgrade import terms
 from accordant.upgrade.extension import named_types
 from accordant.upgrade.pairing import Place, is_stored, state_variable

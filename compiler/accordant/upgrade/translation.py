@@ -9,9 +9,9 @@ from typing import Any, Final, TypeAlias, TypeVar, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from accordant.check import checked, types, walk
-from accordant.check.checked import Expression
 from accordant.diagnostics import Span
+from accordant.typecheck import checked, types, walk
+from accordant.typecheck.checked import Expression
 from accordant.upgrade import terms
 from accordant.upgrade.extension import Extension
 from accordant.upgrade.result import incompatible

@@ -1,5 +1,0 @@
-"""Syntax tree to checked tree: names, types, and what handlers and properties may do."""
-
-from accordant.check.protocol import check
-
-__all__ = ["check"]

@@ -1,0 +1,226 @@
+"""Reads: a node's variables, a record's fields, a map's entries, what belongs to ordered values."""
+
+from __future__ import annotations
+
+from accordant.check.python_hints import SIZE_WORDS
+from accordant.diagnostics import Code, Label, Span
+from accordant.syntax import tree
+from accordant.typecheck import checked, clocks, lists, operations
+from accordant.typecheck.context import Context
+from accordant.typecheck.error_type import ERROR, broken, failure
+from accordant.typecheck.mode import Mode
+from accordant.typecheck.suggestions import listing, suggest
+from accordant.typecheck.types import (
+    ListType,
+    MapType,
+    OrderedType,
+    RecordType,
+    RoleType,
+    SetType,
+    TupleType,
+    Type,
+    UnionType,
+)
+
+NEIGHBOURS = ("next", "previous")
+
+
+def read(
+    place: Context, node: checked.Expression | None, variable: checked.Variable, span: Span
+) -> checked.Expression:
+    """Return a read of `variable`, if this place may read it."""
+    label = (Label(variable.span, "declared here"),)
+    if place.mode is Mode.INITIAL and not (variable.role is None and variable.kind == "const"):
+        return bad_initial_value(place, span, variable.span)
+    if place.mode is Mode.CODE and variable.kind == "ghost":
+        return place.error(
+            Code.GHOST_IN_CODE,
+            f"`{variable.name}` is a ghost, and code can't read it",
+            span,
+            "ghosts exist only for the proof: use them in properties and in assignments "
+            "to other ghosts",
+            label,
+        )
+    return checked.Read(node, variable, span)
+
+
+def bad_initial_value(place: Context, span: Span, declared: Span | None) -> checked.Expression:
+    """Report an initial value that reads a variable."""
+    return place.error(
+        Code.BAD_INITIAL_VALUE,
+        "an initial value can't depend on a variable",
+        span,
+        "write a fixed value, or assign the variable in `on start`",
+        () if declared is None else (Label(declared, "declared here"),),
+    )
+
+
+def field_of(place: Context, node: tree.FieldExpression, hint: Type | None) -> checked.Expression:
+    """Return `e.name`; `hint` is the type that would fit here."""
+    counted = hint if node.field.text in NEIGHBOURS else None
+    subject = operations.object_named(place, node.subject) or place.infer(node.subject, counted)
+    type_ = subject.type
+    name = node.field.text
+    if broken(type_) and not isinstance(type_, RecordType):
+        return failure(node.span)
+    match type_:
+        case RecordType(fields=fields):
+            for index, (field_name, field_type) in enumerate(fields):
+                if field_name == name:
+                    place.symbols.declarations.note_part(node.field, type_.name)
+                    return checked.FieldOf(field_type, subject, name, index, node.span)
+            return unknown_field(place, node, type_, [field_name for field_name, _ in fields])
+        case OrderedType(counts=True):
+            if name in NEIGHBOURS:
+                place.symbols.declarations.uses.word(node.field, type_)
+            if name == "next":
+                return checked.Neighbour(type_, subject, "next", node.span)
+            if name == "previous":
+                return checked.Neighbour(type_, subject, "previous", node.span)
+            return unknown_field(place, node, type_, list(NEIGHBOURS))
+        case OrderedType(owner=owner):
+            if name in NEIGHBOURS:
+                return place.error(
+                    Code.UNKNOWN_FIELD,
+                    f"values of {type_} are only ordered: there is no {name} one",
+                    node.field.span,
+                    f"declare it `counter {type_}`, or `pick` a value above others",
+                    (Label(type_.span, "declared here"),),
+                )
+            if name == "owner" and owner is not None:
+                place.symbols.declarations.uses.word(node.field, owner)
+                return checked.OwnerOf(owner, subject, node.span)
+            if name == "owner":
+                return place.error(
+                    Code.UNKNOWN_FIELD,
+                    f"values of {type_} have no owner",
+                    node.field.span,
+                    f"declare it `ordered {type_} owned by ROLE`",
+                    (Label(type_.span, "declared here"),),
+                )
+            return unknown_field(place, node, type_, ["owner"])
+        case SetType() if name in SIZE_WORDS:
+            help_ = f"write `size({node.subject.span.text})`"
+            return place.error(Code.UNKNOWN_FIELD, "a set has no fields", node.field.span, help_)
+        case ListType():
+            text = node.subject.span.text
+            help_ = (
+                f"write `len({text})`"
+                if name in SIZE_WORDS
+                else f"the last element is `{text}[-1]`"
+            )
+            return place.error(Code.UNKNOWN_FIELD, "a list has no fields", node.field.span, help_)
+        case UnionType(cases=cases):
+            case = next((case for case in cases if name in dict(case.fields)), cases[0])
+            parts = ", ".join(field if field == name else "_" for field, _ in case.fields)
+            pattern = f"{case}({parts})" if parts else str(case)
+            return place.error(
+                Code.UNKNOWN_FIELD,
+                f"the fields of a value of {type_} depend on its case",
+                node.field.span,
+                f"match it first: `if {node.subject.span.text} is {pattern}:`",
+            )
+        case RoleType():
+            return variable_of(place, node, subject, type_)
+        case _:
+            return place.error(
+                Code.UNKNOWN_FIELD,
+                f"a value of type {type_} has no fields",
+                node.field.span,
+                "match it first: `if … is some x:`" if str(type_).startswith("option") else None,
+            )
+
+
+def unknown_field(
+    place: Context, node: tree.FieldExpression, subject: Type, known: list[str]
+) -> checked.Expression:
+    """Report a field that there is not, with those that there are."""
+    place.symbols.declarations.uses.unknown(node.field, known)
+    help_ = suggest(node.field.text, known)
+    if help_ is None:
+        help_ = f"{subject} has {listing(known)}"
+    return place.error(
+        Code.UNKNOWN_FIELD, f"{subject} has no field `{node.field.text}`", node.field.span, help_
+    )
+
+
+def variable_of(
+    place: Context, node: tree.FieldExpression, subject: checked.Expression, role: RoleType
+) -> checked.Expression:
+    """Return `n.variable`: of any node in a formula, of `self` in code."""
+    if place.mode is Mode.INITIAL:
+        return bad_initial_value(place, node.span, None)
+    own = place.symbols.variables.get(role.name, {})
+    variable = own.get(node.field.text)
+    if variable is None and node.field.text == "now":
+        return clocks.now(place, subject, node.field, node.span)
+    if variable is None:
+        clock = ["now"] if clocks.are_declared(place) else []
+        place.symbols.declarations.uses.unknown(node.field, [*own, *clock])
+        help_ = suggest(node.field.text, own) or clocks.advice(
+            place, node.field.text, f"{node.subject.span.text}."
+        )
+        if node.field.text in place.symbols.timers.get(role.name, {}):
+            help_ = f"it is a timer: with clocks, a formula can read `deadline({node.span.text})`"
+        if help_ is None and own:
+            help_ = f"{role} has {listing(own)}"
+        return place.error(
+            Code.UNKNOWN_FIELD,
+            f"{role} has no variable `{node.field.text}`",
+            node.field.span,
+            help_,
+        )
+    place.symbols.declarations.note_part(node.field, role.name)
+    if place.mode is not Mode.FORMULA and not isinstance(subject, checked.SelfNode):
+        return place.error(
+            Code.FOREIGN_VARIABLE,
+            f"`{variable.name}` is a variable of another node",
+            node.span,
+            "a node reads only its own variables; send the value in a message",
+            (Label(variable.span, "declared here"),),
+        )
+    return read(place, subject, variable, node.span)
+
+
+def lookup(place: Context, node: tree.IndexExpression) -> checked.Expression:
+    """Return `m[k]` or `xs[i]`."""
+    subject = place.container(node.subject)
+    type_ = subject.type
+    if isinstance(type_, ListType):
+        return lists.element(place, node, subject)
+    if not isinstance(type_, MapType):
+        for index in node.indices:
+            place.infer(index, ERROR)
+        if not broken(type_):
+            place.error(
+                Code.NOT_A_MAP,
+                f"only a map or list can be indexed, and this is of type {type_}",
+                node.subject.span,
+                "for a set, write `x in s`"
+                if isinstance(type_, SetType)
+                else f"name its parts: `let (a, b) = {node.subject.span.text}`"
+                if isinstance(type_, TupleType)
+                else None,
+            )
+        return failure(node.span)
+    return checked.Lookup(type_.value, subject, key(place, node, type_), node.span)
+
+
+def key(place: Context, node: tree.IndexExpression, type_: MapType) -> checked.Expression:
+    """Return the key that the indices make."""
+    if len(node.indices) == 1:
+        return place.check(node.indices[0], type_.key)
+    if not isinstance(type_.key, TupleType) or len(type_.key.parts) != len(node.indices):
+        for index in node.indices:
+            place.infer(index, ERROR)
+        if broken(type_.key):
+            return failure(node.span)
+        return place.error(
+            Code.WRONG_ARGUMENT_COUNT,
+            f"the key of this map is of type {type_.key}, but {len(node.indices)} values are given",
+            node.indices[0].span.to(node.indices[-1].span),
+        )
+    parts = tuple(
+        place.check(index, part) for index, part in zip(node.indices, type_.key.parts, strict=True)
+    )
+    return checked.TupleValue(type_.key, parts, node.indices[0].span.to(node.indices[-1].span))

@@ -1,0 +1,111 @@
+"""Local names: what is bound where, and that no name hides another."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from itertools import count
+
+from msgspec.structs import replace
+
+from accordant.diagnostics import Code, Diagnostics, Label, Span
+from accordant.syntax import tree
+from accordant.typecheck import checked
+from accordant.typecheck.types import Type
+from accordant.typecheck.uses import Uses
+
+
+class Scope:
+    """The local names known at a place, innermost frame last.
+
+    `outer` looks up a name that a local must not hide, and returns its location and what it is.
+    """
+
+    def __init__(
+        self, numbers: count[int], outer: Callable[[str], tuple[Span, str] | None], uses: Uses
+    ) -> None:
+        self._numbers = numbers
+        self._uses = uses
+        self._outer = outer
+        self._frames: list[dict[str, checked.Binding]] = [{}]
+        # Names that a pattern in the wrong place would have bound; their uses are no news.
+        self.forgiven: set[str] = set()
+        # Names that patterns inside expressions have bound, and that are out of scope again.
+        self.matched: dict[str, checked.Binding] = {}
+        self._aliases: dict[int, checked.Expression] = {}
+
+    @contextmanager
+    def nested(self) -> Iterator[None]:
+        """Open a frame: names bound within are forgotten at its end."""
+        self._frames.append({})
+        try:
+            yield
+        finally:
+            frame = self._frames.pop()
+            self.matched |= {name: b for name, b in frame.items() if b.number in self._aliases}
+
+    def find(self, name: str) -> checked.Binding | None:
+        """Return the local called `name`."""
+        for frame in reversed(self._frames):
+            if name in frame:
+                return frame[name]
+        return None
+
+    def names(self) -> list[str]:
+        """Return all local names known here."""
+        return [name for frame in self._frames for name in frame]
+
+    def hidden_by(self, name: str) -> tuple[Span, str] | None:
+        """Return the place of what a local called `name` would hide, and what it is."""
+        first = self.find(name)
+        return (first.span, "bound here") if first is not None else self._outer(name)
+
+    def bind(self, name: tree.Name, type_: Type, diagnostics: Diagnostics) -> checked.Binding:
+        """Bind a name, and report it if it hides one that the same file declares."""
+        hidden = self.hidden_by(name.text)
+        if name.text in {"self", "zero"}:
+            diagnostics.error(
+                Code.RESERVED_NAME,
+                f"`{name.text}` is reserved and can't be bound",
+                name.span,
+                help="choose another name",
+            )
+        elif hidden is not None and hidden[0].source.path == name.span.source.path:
+            span, what = hidden
+            diagnostics.error(
+                Code.SHADOWED_NAME,
+                f"`{name.text}` would shadow another `{name.text}`",
+                name.span,
+                help="choose another name, or write `_` if it isn't used",
+                labels=(Label(span, what),),
+            )
+        return self.define(name.text, type_, name.span)
+
+    def define(self, name: str, type_: Type, span: Span) -> checked.Binding:
+        """Bind a name that is known to hide nothing."""
+        binding = self.anonymous(name, type_, span)
+        self._frames[-1][name] = binding
+        self._uses.bind(binding)
+        return binding
+
+    def alias(self, name: tree.Name, value: checked.Expression, diagnostics: Diagnostics) -> None:
+        """Bind a name that stands for an expression, until it is forgotten or settled."""
+        self._aliases[self.bind(name, value.type, diagnostics).number] = value
+
+    def value_of(self, binding: checked.Binding, span: Span) -> checked.Expression:
+        """Return what a use of a local name means."""
+        alias = self._aliases.get(binding.number)
+        return checked.Local(binding, span) if alias is None else replace(alias, span=span)
+
+    def settle(self) -> list[checked.Let]:
+        """Turn the aliases in scope into `let`s: later statements may change what they read."""
+        return [
+            checked.Let(checked.BindPattern(binding), value, binding.span)
+            for frame in self._frames
+            for binding in frame.values()
+            if (value := self._aliases.pop(binding.number, None)) is not None
+        ]
+
+    def anonymous(self, name: str, type_: Type, span: Span) -> checked.Binding:
+        """Return a binding that no name in the spec refers to."""
+        return checked.Binding(name, type_, next(self._numbers), span)

@@ -1,0 +1,226 @@
+"""Decide first, then act: on every path `require`, `pick` and `ask` precede the first effect.
+
+So a handler that turns out not to be enabled, or that has to wait for the application's answer,
+has changed nothing yet, and generated code never undoes anything. They precede every `assert` as
+well: it is proved of steps that are taken, and the code looks at it where it stands.
+
+Code picks once and does not come back to it, so what is picked must not decide whether the rest
+can be met: else the code would ignore steps that the model takes with another value.
+"""
+
+from __future__ import annotations
+
+from typing import assert_never
+
+from accordant.diagnostics import Code, Diagnostics, Label, Span
+from accordant.typecheck import checked, walk
+from accordant.typecheck.extremes import chooses
+
+
+def check_choices(
+    guard: checked.Expression | None,
+    body: tuple[checked.Statement, ...],
+    diagnostics: Diagnostics,
+) -> None:
+    """Report choices after an effect or at odds with a `pick`, and questions asked twice."""
+    _block(body, None, diagnostics)
+    _met_by_all(body, {}, None, diagnostics)
+    first: dict[str, Span] = {}
+    expressions = [] if guard is None else [guard]
+    for statement in walk.all_statements(body):
+        expressions += walk.own_expressions(statement)
+    for expression in expressions:
+        for part in walk.everything(expression):
+            if isinstance(part, checked.AskValue):
+                if first.get(part.question.name, part.span) != part.span:  # `abs` repeats a node
+                    diagnostics.error(
+                        Code.DUPLICATE_CHOICE,
+                        f"`{part.question.name}` is asked a second time in this handler",
+                        part.span,
+                        f"ask once, `let answer = ask {part.question.name}(…)`, and use the answer",
+                        (Label(first[part.question.name], "asked first here"),),
+                    )
+                first.setdefault(part.question.name, part.span)
+
+
+def _block(
+    body: tuple[checked.Statement, ...], effect: Span | None, diagnostics: Diagnostics
+) -> Span | None:
+    """Check a block; `effect` is an effect before it. Return an effect before its end."""
+    for statement in body:
+        if effect is None:
+            effect = next(filter(None, map(chooses, walk.own_expressions(statement))), None)
+        if effect is not None:
+            for choice, what in _choices(statement):
+                diagnostics.error(
+                    Code.CHOICE_AFTER_EFFECT,
+                    f"{what} comes after the handler's first effect",
+                    choice,
+                    "`max(…, key=…)` and `min(…, key=…)` count as one, since keys may tie: move "
+                    "this above it, or test the result in an `if`"
+                    if effect.text.startswith(("min(", "max("))
+                    else "move it above all assignments, sends and assertions; a condition there "
+                    "reads the old values",
+                    (Label(effect, "the first effect is here"),),
+                )
+        blocks = walk.inner_blocks(statement)
+        if blocks:
+            after = [_block(block, effect, diagnostics) for block in blocks]
+            effect = effect or next((span for span in after if span is not None), None)
+        elif effect is None and _acts(statement):
+            effect = statement.span
+    return effect
+
+
+def _met_by_all(
+    body: tuple[checked.Statement, ...],
+    picked: dict[int, Span],
+    reason: Span | None,
+    diagnostics: Diagnostics,
+) -> None:
+    """Report each condition that some picked value may meet and others not.
+
+    `picked` says of the names that depend on a `pick` on which; `reason` is a `pick` that decides
+    whether this block is run at all.
+    """
+    for statement in body:
+        if isinstance(statement, checked.If):
+            inner = reason
+            for branch in statement.branches:
+                inner = inner or _source(branch.condition, picked)
+                _met_by_all(branch.body, picked, inner, diagnostics)
+            _met_by_all(statement.otherwise, picked, inner, diagnostics)
+            continue
+        sources = (_source(part, picked) for part in walk.own_expressions(statement))
+        source = reason or next(filter(None, sources), None)
+        condition = _condition(statement)
+        if source is not None and condition is not None:
+            what, help_ = condition
+            diagnostics.error(
+                Code.NOT_EXECUTABLE,
+                f"whether this {what} can be satisfied depends on the picked value, and `pick` "
+                "does not backtrack",
+                statement.span,
+                help_,
+                (Label(source, "picked here"),),
+            )
+        if isinstance(statement, checked.PickFrom | checked.PickAbove):
+            picked[statement.binding.number] = statement.span
+            if isinstance(statement, checked.PickFrom) and statement.parts is not None:
+                picked |= {b.number: statement.span for b in walk.bindings(statement.parts)}
+        elif isinstance(statement, checked.Let) and source is not None:
+            picked |= {binding.number: source for binding in walk.bindings(statement.pattern)}
+
+
+def _condition(statement: checked.Statement) -> tuple[str, str] | None:
+    """Return what a statement is that can't always be met, and what to write instead.
+
+    A value above others can always be picked.
+    """
+    match statement:
+        case checked.Require():
+            return "`require`", "move the condition into the `where` of that `pick`"
+        case checked.Assume():
+            return (
+                "`assume`",
+                "the environment can't see a picked value: take the value from the event",
+            )
+        case checked.PickFrom():
+            return "`pick`", "pick this one first, or both at once from a set of tuples"
+        case (
+            checked.Perform()
+            | checked.Assign()
+            | checked.Clear()
+            | checked.If()
+            | checked.Let()
+            | checked.For()
+            | checked.Send()
+            | checked.Broadcast()
+            | checked.Become()
+            | checked.Emit()
+            | checked.PickAbove()
+            | checked.Arm()
+            | checked.Disarm()
+            | checked.Assert()
+            | checked.Linearize()
+        ):
+            return None
+        case _:
+            assert_never(statement)
+
+
+def _source(node: checked.Expression, picked: dict[int, Span]) -> Span | None:
+    """Return a `pick` that a value depends on; an answer depends on the application alone."""
+    match node:
+        case checked.AskValue():
+            return None
+        case checked.Local(binding=binding):
+            return picked.get(binding.number)
+        case _:
+            return next(filter(None, (_source(part, picked) for part in walk.parts(node))), None)
+
+
+def _choices(statement: checked.Statement) -> list[tuple[Span, str]]:
+    """Return the choices that a statement makes itself, and what they are."""
+    found: list[tuple[Span, str]] = []
+    match statement:
+        case checked.Require():
+            found.append((statement.span, "`require`"))
+        case checked.Assume():
+            found.append((statement.span, "`assume`"))
+        case checked.PickFrom() | checked.PickAbove():
+            found.append((statement.span, "`pick`"))
+        case (
+            checked.Perform()
+            | checked.Assign()
+            | checked.Clear()
+            | checked.If()
+            | checked.Let()
+            | checked.For()
+            | checked.Send()
+            | checked.Broadcast()
+            | checked.Become()
+            | checked.Emit()
+            | checked.Arm()
+            | checked.Disarm()
+            | checked.Assert()
+            | checked.Linearize()
+        ):
+            pass
+        case _:
+            assert_never(statement)
+    for expression in walk.own_expressions(statement):
+        for part in walk.everything(expression):
+            if isinstance(part, checked.AskValue):
+                found.append((part.span, "`ask`"))
+    return found
+
+
+def _acts(statement: checked.Statement) -> bool:
+    match statement:
+        case (
+            checked.Assign()
+            | checked.Clear()
+            | checked.Send()
+            | checked.Broadcast()
+            | checked.Become()
+            | checked.Emit()
+            | checked.Arm()
+            | checked.Disarm()
+            | checked.Assert()
+            | checked.Linearize()
+        ):
+            return True
+        case (
+            checked.Perform()
+            | checked.If()
+            | checked.Let()
+            | checked.For()
+            | checked.PickFrom()
+            | checked.PickAbove()
+            | checked.Require()
+            | checked.Assume()
+        ):
+            return False
+        case _:
+            assert_never(statement)

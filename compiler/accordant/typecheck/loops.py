@@ -1,0 +1,488 @@
+"""Loops: all rounds of a `for` happen at once, so no round may see or undo another's work.
+
+The order in which a set's elements come is not fixed, and in the model there is no order at
+all. A body is sound if each of its writes either goes to an entry that belongs to the round
+(its keys contain every name of the loop's pattern) or is of a kind that the rounds share
+without conflict: all of them add to a set, or all remove from it. Integers that are only added
+to and subtracted from leave the loop as sums (`loop_sums`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import combinations, product
+from typing import TypeAlias, assert_never
+
+from msgspec.structs import replace
+
+from accordant.diagnostics import Code, Diagnostics, Label, Span
+from accordant.typecheck import checked, loop_sums, walk
+from accordant.typecheck.bindings import Scope
+from accordant.typecheck.types import INT, ListType, RecordType, TupleType
+
+
+@dataclass(frozen=True, slots=True)
+class _Write:
+    statement: checked.Assign
+    own: bool  # to an entry of the round alone
+
+    @property
+    def removes(self) -> bool:
+        return self.statement.operator in ("remove", "difference")
+
+
+DEEPEST = 20
+"""Loops within each other; Python has no room for more."""
+
+
+def check_loops(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> None:
+    """Report what a `for` in this block can't do."""
+    for statement in body:
+        if isinstance(statement, checked.For):
+            too_deep = _too_deep((statement,), DEEPEST)
+            if too_deep is not None:
+                diagnostics.error(
+                    Code.TOO_LARGE,
+                    f"more than {DEEPEST} nested loops",
+                    too_deep.span,
+                    "loop over a set of tuples instead",
+                )
+                continue
+            _loop(statement, diagnostics)
+        else:
+            for block in walk.inner_blocks(statement):
+                check_loops(block, diagnostics)
+
+
+def resolve_loops(body: loop_sums.Block, scope: Scope, diagnostics: Diagnostics) -> loop_sums.Block:
+    """Check the loops of a block like `check_loops`; return it with their sums taken out."""
+    found: list[checked.Statement] = []
+    for statement in body:
+        if isinstance(statement, checked.If):
+            branches = tuple(
+                replace(branch, body=resolve_loops(branch.body, scope, diagnostics))
+                for branch in statement.branches
+            )
+            otherwise = resolve_loops(statement.otherwise, scope, diagnostics)
+            found.append(replace(statement, branches=branches, otherwise=otherwise))
+        elif isinstance(statement, checked.For) and (summed := _summed(statement)):
+            check_loops(loop_sums.replaced((statement,), summed, _only_reading), diagnostics)
+            valid = not diagnostics.has_errors
+            found += loop_sums.extracted(statement, summed, scope) if valid else (statement,)
+        else:
+            check_loops((statement,), diagnostics)
+            found.append(statement)
+    return tuple(found)
+
+
+def _summed(loop: checked.For) -> list[checked.Variable]:
+    """Return the variables that a loop only adds to or subtracts from, if it fails as it stands."""
+    conflicts = Diagnostics()
+    check_loops((loop,), conflicts)
+    if not conflicts.items:
+        return []
+    added: list[checked.Variable] = []
+    others: list[checked.Variable] = []
+    for statement in walk.all_statements(loop.body):
+        read = walk.own_expressions(statement)
+        if isinstance(statement, checked.Perform):  # its code is shared with other callers
+            inner = walk.all_statements(statement.body)
+            others += [one.variable for one in inner if isinstance(one, checked.Assign)]
+        elif isinstance(statement, checked.Assign):
+            change = loop_sums.change(statement)
+            # The keys of a ghost may be formulas, which code can't iterate over.
+            if change is None or (statement.ghost and statement.keys):
+                others.append(statement.variable)
+            else:
+                added.append(statement.variable)
+                read = (*statement.keys, change.right)
+        parts = (part for expression in read for part in walk.everything(expression))
+        others += [part.variable for part in parts if isinstance(part, checked.Read)]
+    return [variable for variable in added if variable not in others]
+
+
+def _only_reading(statement: checked.Assign) -> loop_sums.Block:
+    """Return a statement that reads what an addition does, other than its target."""
+    change = loop_sums.change(statement)
+    assert change is not None
+    parts = (*statement.keys, change.right)
+    value = checked.TupleValue(TupleType(tuple(p.type for p in parts)), parts, statement.span)
+    return (checked.Let(checked.IgnorePattern(value.type), value, statement.span),)
+
+
+def _instead_of(statement: checked.Assign) -> str:
+    """Return what to write instead of an assignment that the iterations would share."""
+    name, type_ = statement.variable.name, statement.value.type
+    if isinstance(type_, ListType):
+        return "build the list once, with `[e for x in xs where c]`"
+    if type_ == INT and loop_sums.change(statement) is None:
+        return "add to it with `+=`, or assign it once, outside the loop"
+    if statement.keys and (isinstance(type_, RecordType) or (type_ == INT and statement.ghost)):
+        return (
+            "loop over the set of keys, `for k in {KEY for x in s}:`, and change each entry once, "
+            "for example by `sum(e for x in s where KEY = k)`"
+        )
+    if type_ == INT:
+        return (
+            f"`+=` and `-=` add up if the loop uses `{name}` in no other way and not in a "
+            f"procedure; to read it, write `let previous = {name}` ahead of the loop"
+        )
+    return "assign the entry of a map whose key contains the loop variables, or add to a set"
+
+
+def _too_deep(body: tuple[checked.Statement, ...], levels: int) -> checked.For | None:
+    """Return a loop that has so many loops around it, if there is one in this block."""
+    for statement in body:
+        loops = isinstance(statement, checked.For)
+        if isinstance(statement, checked.For) and levels == 0:
+            return statement
+        for block in walk.inner_blocks(statement):
+            found = _too_deep(block, levels - loops)
+            if found is not None:
+                return found
+    return None
+
+
+def _loop(loop: checked.For, diagnostics: Diagnostics) -> None:
+    names = _names(loop)
+    _forbid(loop.body, diagnostics)
+    writes = _writes(loop.body, names, diagnostics)
+    by_variable: dict[tuple[object, str], list[_Write]] = {}
+    for write in writes:
+        variable = write.statement.variable
+        by_variable.setdefault((variable.role, variable.name), []).append(write)
+    for group in by_variable.values():
+        _writes_agree(group, diagnostics)
+    _no_history(loop, diagnostics)
+    reads: list[tuple[checked.Expression, Span]] = []
+    for statement in walk.all_statements(loop.body):
+        for expression in walk.own_expressions(statement):
+            reads += _reads(expression)
+    # The target of `x += e` is reported as a write.
+    shared = (loop_sums.change(write.statement) for write in writes if not write.own)
+    targets = [change.left for change in shared if change is not None]
+    reads = [(read, span) for read, span in reads if not any(read is one for one in targets)]
+    repeats = any(  # a list may have an element twice, and two iterations then share an entry
+        isinstance(statement, checked.For) and isinstance(statement.domain.type, ListType)
+        for statement in walk.all_statements((loop,))
+    )
+    for read, span in reads:
+        _read_is_own(read, span, by_variable, repeats, diagnostics)
+    _reads_come_first(
+        loop.body, [write.statement for write in writes if write.own], {}, diagnostics
+    )
+
+
+def _no_history(loop: checked.For, diagnostics: Diagnostics) -> None:
+    """Report formulas about the history of what the loop itself sends."""
+    sent = {
+        statement.output.name if isinstance(statement, checked.Emit) else statement.message.name
+        for statement in walk.all_statements(loop.body)
+        if isinstance(statement, checked.Send | checked.Broadcast | checked.Emit)
+    }
+    timers = [
+        statement.timer
+        for statement in walk.all_statements(loop.body)
+        if isinstance(statement, checked.Arm | checked.Disarm)
+    ]
+    for statement in walk.all_statements(loop.body):
+        for expression in walk.own_expressions(statement):
+            for part in walk.everything(expression):
+                if isinstance(part, checked.Sent) and part.subject.name in sent:
+                    _report(
+                        diagnostics,
+                        f"the iterations of this loop send `{part.subject.name}` themselves",
+                        part.span,
+                        "iterations run in parallel: read the history before the loop",
+                    )
+                if isinstance(part, checked.Deadline) and part.timer in timers:
+                    _report(
+                        diagnostics,
+                        f"the iterations of this loop change `{part.timer.name}` themselves",
+                        part.span,
+                        "iterations run in parallel: read the deadline before the loop",
+                    )
+
+
+def check_timers(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> None:
+    """Report loops in which one iteration may arm a timer that another disarms.
+
+    The result depends on their order, and with clocks a proof relies on it.
+    """
+    for loop in walk.all_statements(body):
+        if not isinstance(loop, checked.For):
+            continue
+        names, inner = _names(loop), tuple(walk.all_statements(loop.body))
+        arms = (statement for statement in inner if isinstance(statement, checked.Arm))
+        disarms = (statement for statement in inner if isinstance(statement, checked.Disarm))
+        for arm, disarm in product(arms, disarms):
+            if arm.timer != disarm.timer:
+                continue
+            pairs = zip(arm.arguments, disarm.arguments, strict=False)
+            if names is None or not names <= _key_names(tuple(a for a, b in pairs if a == b)):
+                _report(
+                    diagnostics,
+                    f"one iteration of this loop may arm the `{arm.timer.name}` that another "
+                    "disarms",
+                    arm.span,
+                    "iterations run in parallel: disarm in one loop and arm in the next, or make "
+                    "the loop variables the timer's fields",
+                    Label(disarm.span, "disarmed here"),
+                )
+                return
+
+
+def _names(loop: checked.For) -> frozenset[int] | None:
+    """Return the numbers of the loop's names; None if a part of the element has no name."""
+    found: list[int] = []
+
+    def collect(pattern: checked.Pattern) -> bool:
+        match pattern:
+            case checked.BindPattern(binding=binding):
+                found.append(binding.number)
+                return True
+            case checked.IgnorePattern():
+                return False
+            case checked.TuplePattern(parts=parts):
+                return False not in [collect(part) for part in parts]
+
+    return frozenset(found) if collect(loop.pattern) else None
+
+
+def _union(left: frozenset[int] | None, right: frozenset[int] | None) -> frozenset[int] | None:
+    return None if left is None or right is None else left | right
+
+
+def _forbid(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> None:
+    for statement in walk.all_statements(body):
+        what = None
+        help_ = "move it out"
+        match statement:
+            case checked.Become():
+                what = "`become`"
+            case checked.Clear(variable=variable):
+                what = "`clear`"
+                help_ = f"move it out: `clear {variable.name}[k] where k in s` is for a set of keys"
+            case checked.Require():
+                what = "`require`"
+            case checked.Assert():
+                what = f"`{statement.keyword}`"
+            case checked.Assume():
+                what = "`assume`"
+            case checked.Linearize():
+                what = "`linearize`"
+                help_ = "iterations run in parallel, and points need an order: mark one per step"
+            case checked.PickFrom() | checked.PickAbove():
+                what = "`pick`"
+            case (
+                checked.Perform()
+                | checked.Assign()
+                | checked.If()
+                | checked.Let()
+                | checked.For()
+                | checked.Send()
+                | checked.Broadcast()
+                | checked.Emit()
+                | checked.Arm()
+                | checked.Disarm()
+            ):
+                pass
+            case _:
+                assert_never(statement)
+        if what is not None:
+            _report(diagnostics, f"{what} is not allowed in a loop", statement.span, help_)
+        for expression in walk.own_expressions(statement):
+            for part in walk.everything(expression):
+                if isinstance(part, checked.AskValue):
+                    _report(diagnostics, "`ask` is not allowed in a loop", part.span, "move it out")
+
+
+def _writes(
+    body: tuple[checked.Statement, ...], names: frozenset[int] | None, diagnostics: Diagnostics
+) -> list[_Write]:
+    """Return the assignments in a loop's body; `names` are those of the loops around them."""
+    found: list[_Write] = []
+    for statement in body:
+        match statement:
+            case checked.Assign(keys=keys):
+                own = names is not None and names <= _key_names(keys)
+                found.append(_Write(statement, own))
+                if statement.operator == "set" and not own:
+                    _report(
+                        diagnostics,
+                        "the iterations of this loop would overwrite each other's value",
+                        statement.span,
+                        f"iterations run in parallel: {_instead_of(statement)}",
+                    )
+            case checked.For(body=inner):
+                found += _writes(inner, _union(names, _names(statement)), diagnostics)
+            case (
+                checked.Perform()
+                | checked.Clear()
+                | checked.If()
+                | checked.Let()
+                | checked.Send()
+                | checked.Broadcast()
+                | checked.Become()
+                | checked.Emit()
+                | checked.PickFrom()
+                | checked.PickAbove()
+                | checked.Arm()
+                | checked.Disarm()
+                | checked.Require()
+                | checked.Assert()
+                | checked.Assume()
+                | checked.Linearize()
+            ):
+                for block in walk.inner_blocks(statement):
+                    found += _writes(block, names, diagnostics)
+            case _:
+                assert_never(statement)
+    return found
+
+
+def _key_names(keys: tuple[checked.Expression, ...]) -> frozenset[int]:
+    """Return the names that are keys, or parts of tuple keys, as they are."""
+    found: set[int] = set()
+    for key in keys:
+        match key:
+            case checked.Local(binding=binding):
+                found.add(binding.number)
+            case checked.TupleValue(parts=parts) | checked.RecordValue(parts=parts):
+                found |= _key_names(parts)
+            case _:
+                pass
+    return frozenset(found)
+
+
+def _writes_agree(writes: list[_Write], diagnostics: Diagnostics) -> None:
+    """Report writes of one variable that rounds can't make at once."""
+    for first, write in combinations(writes, 2):
+        if write.own and first.own and write.statement.keys == first.statement.keys:
+            continue
+        if (
+            write.statement.operator != "set"
+            and first.statement.operator != "set"
+            and write.removes == first.removes
+        ):
+            continue
+        _report(
+            diagnostics,
+            "the iterations of this loop would undo each other's work on "
+            f"`{write.statement.variable.name}`",
+            write.statement.span,
+            "iterations run in parallel: within a loop, change a variable in one way only",
+            Label(first.statement.span, "also written here"),
+        )
+        return
+
+
+def _reads(expression: checked.Expression) -> list[tuple[checked.Expression, Span]]:
+    """Return the outermost reads and lookups of variables in an expression, and where they are.
+
+    What a definition reads is read where the definition is used.
+    """
+    match expression:
+        case checked.Read():
+            return [(expression, expression.span)]
+        case checked.Lookup(map=map_, key=key):
+            inner = _reads(key)
+            root: checked.Expression = map_
+            while isinstance(root, checked.Lookup):
+                inner += _reads(root.key)
+                root = root.map
+            here: list[tuple[checked.Expression, Span]] = [(expression, expression.span)]
+            return (here if isinstance(root, checked.Read) else _reads(root)) + inner
+        case checked.Call(value=value):
+            return [(read, expression.span) for read, _ in _reads(value)]
+        case checked.CallDefinition(definition=definition, arguments=arguments):
+            inner = [read for argument in arguments for read in _reads(argument)]
+            return inner + [(read, expression.span) for read, _ in _reads(definition.body)]
+        case _:
+            return [read for part in walk.parts(expression) for read in _reads(part)]
+
+
+def _read_is_own(
+    read: checked.Expression,
+    span: Span,
+    writes: dict[tuple[object, str], list[_Write]],
+    repeats: bool,
+    diagnostics: Diagnostics,
+) -> None:
+    """Report a read of what another round writes."""
+    entry = _entry(read)
+    if entry is None:
+        return
+    role, name, keys = entry
+    for write in writes.get((role, name), ()):
+        own = write.own and write.statement.keys == keys
+        if own and not repeats:
+            continue
+        _report(
+            diagnostics,
+            f"an iteration of this loop would read `{name}` while another writes it",
+            span,
+            "a list may repeat an element: iterate over `set(xs)`, and count with `sum`"
+            if own
+            else "iterations run in parallel: read it before the loop, with `let`",
+            Label(write.statement.span, "written here"),
+        )
+        return
+
+
+_Entry: TypeAlias = tuple[object, str, tuple[checked.Expression, ...]]
+
+
+def _reads_come_first(
+    body: tuple[checked.Statement, ...],
+    own: Sequence[checked.Assign],
+    written: dict[_Entry, Span],
+    diagnostics: Diagnostics,
+) -> dict[_Entry, Span]:
+    """Report reads of what the same round has written; return what it has written at the end.
+
+    In the model no round sees a write, not even its own; in the code it would. `own`: the writes
+    that other rounds have no part in. Reads of what others write are reported anyway.
+    """
+    written = dict(written)
+    for statement in body:
+        for expression in walk.own_expressions(statement):
+            for read, span in _reads(expression):
+                entry = _entry(read)
+                if entry in written:
+                    _report(
+                        diagnostics,
+                        f"this would read `{entry[1]}` after the same iteration has written it",
+                        span,
+                        "iterations run in parallel and see the state before the loop: name the "
+                        "new value with `let`, and use that",
+                        Label(written[entry], "written here"),
+                    )
+        after = [
+            _reads_come_first(block, own, written, diagnostics)
+            for block in walk.inner_blocks(statement)
+        ]
+        for block in after:
+            written |= block
+        if isinstance(statement, checked.Assign) and statement in own:
+            variable = statement.variable
+            written[variable.role, variable.name, statement.keys] = statement.span
+    return written
+
+
+def _entry(read: checked.Expression) -> _Entry | None:
+    """Return the variable and the keys that an expression reads."""
+    keys: list[checked.Expression] = []
+    while isinstance(read, checked.Lookup):
+        keys.insert(0, read.key)
+        read = read.map
+    if not isinstance(read, checked.Read):
+        return None
+    return read.variable.role, read.variable.name, tuple(keys)
+
+
+def _report(
+    diagnostics: Diagnostics, message: str, span: Span, help_: str, label: Label | None = None
+) -> None:
+    diagnostics.error(Code.LOOP_DEPENDENCE, message, span, help_, () if label is None else (label,))

@@ -1,0 +1,319 @@
+"""Statements: one function a kind, from the syntax tree to the checked one."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import assert_never
+
+from accordant.diagnostics import Code, Label, Span
+from accordant.syntax import tree
+from accordant.typecheck import (
+    assignments,
+    calls,
+    checked,
+    clears,
+    exhaustive,
+    formulas,
+    operations,
+    picks,
+    walk,
+)
+from accordant.typecheck.channels import statements
+from accordant.typecheck.error_type import ERROR, broken, failure
+from accordant.typecheck.expressions import Expressions
+from accordant.typecheck.mentions import nodes
+from accordant.typecheck.suggestions import suggest
+from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.types import (
+    BOOL,
+    EnumType,
+    ListType,
+    OptionType,
+    RecordType,
+    RoleType,
+    SetType,
+    TupleType,
+    UnionType,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Statements:
+    """Checks the statements of one handler of `role`.
+
+    `sender` is the node that a reply goes to; None where the event is not a message. `ghostly`: the
+    statements depend on a condition that code can't evaluate. `event` is that of the handler.
+    """
+
+    symbols: Symbols
+    role: RoleType
+    code: Expressions
+    sender: checked.Binding | None
+    ghostly: bool = False
+    event: checked.Event | None = None
+
+    def block(self, body: tuple[tree.Statement, ...]) -> tuple[checked.Statement, ...]:
+        """Return a block's statements; the names it binds are forgotten at its end."""
+        scope = self.code.scope
+        lets = scope.settle()  # of the patterns that guard this block
+        found: list[checked.Statement] = [*lets]
+        with scope.nested():
+            for node in body:
+                statement, bound = self.statement(node), scope.settle()
+                found += bound if statement is None else (statement, *bound)
+                lets += bound
+        if lets:
+            parts = (e for s in walk.all_statements(tuple(found)) for e in walk.own_expressions(s))
+            used = {
+                p.binding for e in parts for p in walk.everything(e) if isinstance(p, checked.Local)
+            }
+            unused = {id(let) for let in lets if used.isdisjoint(walk.bindings(let.pattern))}
+            found = [statement for statement in found if id(statement) not in unused]
+        return tuple(found)
+
+    def statement(self, node: tree.Statement) -> checked.Statement | None:
+        """Return a statement, or None where a mistake leaves nothing of it."""
+        node = assignments.desugared(self.code, node)
+        match node:
+            case tree.Assign():
+                return assignments.assign(self.code, node)
+            case tree.Perform():
+                return calls.perform(self.code, node)
+            case tree.Clear():
+                return clears.clear(self.code, node)
+            case tree.If():
+                return self._if(node)
+            case tree.Match():
+                return self._match(node)
+            case tree.Let():
+                return self._let(node)
+            case tree.For():
+                return self._for(node)
+            case tree.Send():
+                return self._send(node)
+            case tree.Reply():
+                return self._reply(node)
+            case tree.Broadcast():
+                return self._broadcast(node)
+            case tree.Become(state=name):
+                state = self.symbols.state(self.role, name)
+                return None if state is None else checked.Become(state, node.span)
+            case tree.OutputStatement(output=message):
+                output = self.symbols.output(message.name)
+                if output is None:
+                    return self._nothing(message.arguments)
+                return checked.Emit(
+                    output, self._arguments(message, output.fields, output.span), node.span
+                )
+            case tree.Pick():
+                return picks.pick(self.code, node)
+            case tree.Arm(timer=message) | tree.Disarm(timer=message):
+                timer = self.symbols.timer(self.role, message.name)
+                if timer is None:
+                    return self._nothing(message.arguments)
+                arguments = self._arguments(message, timer.fields, timer.span)
+                if isinstance(node, tree.Arm):
+                    return checked.Arm(timer, arguments, node.span, node.if_idle)
+                return checked.Disarm(timer, arguments, node.span)
+            case tree.Require(condition=condition):
+                return checked.Require(self.code.asking(True).condition(condition), node.span)
+            case tree.Assert():
+                return self._assert(node)
+            case tree.Assume(condition=condition):
+                return checked.Assume(self.code.as_formula().check(condition, BOOL), node.span)
+            case tree.Linearize():
+                return operations.linearize(self.code.as_formula(), node, self.event)
+            case _:
+                assert_never(node)
+
+    # --- control ---
+
+    def _if(self, node: tree.If) -> checked.Statement:
+        branches, inner = [], self
+        for index, branch in enumerate(node.branches):
+            place = self.code.asking(True)
+            rest = tree.If(node.branches[index:], node.otherwise, node.span)
+            if self._is_ghost_only(rest) and not self._is_code(branch.condition):
+                place, inner = self.code.as_formula(), replace(self, ghostly=True)
+            with self.code.scope.nested():
+                condition = place.condition(branch.condition)
+                branches.append(checked.Branch(condition, inner.block(branch.body), branch.span))
+        return checked.If(tuple(branches), inner.block(node.otherwise or ()), node.span)
+
+    def _match(self, node: tree.Match) -> checked.Statement | None:
+        diagnostics = self.symbols.diagnostics
+        mark = len(diagnostics.items)
+        subject = self.code.as_formula().glance(node.subject)
+        if broken(subject.type):
+            subject = self.code.asking(True).infer(node.subject)
+        literals = any(isinstance(case.pattern, tree.LiteralPattern) for case in node.cases)
+        compound = UnionType | EnumType | OptionType | TupleType | RecordType
+        if not literals and not isinstance(subject.type, compound):
+            if not broken(subject.type):
+                message = (
+                    f"`match` takes a union, enum or option, and this is of type {subject.type}"
+                )
+                self.code.error(Code.BAD_MATCH, message, node.subject.span, "use `if` and `elif`")
+            return None
+        for case in node.cases:
+            with self.code.scope.nested():
+                self.code.matched(subject, case.pattern)
+        if len(diagnostics.items) > mark:
+            return None
+        if not broken(subject.type):  # or else the patterns were not compared with it
+            exhaustive.check_cases(node, subject.type, diagnostics)
+        if not any(isinstance(part, tree.AskExpression) for part in nodes(node.subject)):
+            return self._if(exhaustive.as_if(node))
+        help_ = f"first write `let answer = {node.subject.span.text}`, then `match answer:`"
+        self.code.error(Code.NOT_EXECUTABLE, "`match` can't ask a question", subject.span, help_)
+        return None
+
+    def _is_ghost_only(self, node: tree.If) -> bool:
+        """Whether an `if` only assigns ghosts, asserts and linearizes, so it needs no code."""
+        for written in statements((node,)):
+            statement = assignments.desugared(self.code, written)
+            if isinstance(statement, tree.Assign | tree.Clear):
+                if not assignments.is_to_ghost(self.code, statement):
+                    return False
+            elif not isinstance(
+                statement, tree.If | tree.Match | tree.Let | tree.For | tree.Assert | tree.Linearize
+            ):
+                return False
+        return not any(isinstance(part, tree.AskExpression) for part in nodes(node))
+
+    def _is_code(self, condition: tree.Expression) -> bool:
+        diagnostics = self.symbols.diagnostics
+        mark = len(diagnostics.items)
+        with self.code.scope.nested():
+            self.code.condition(condition)
+        found = len(diagnostics.items) == mark
+        del diagnostics.items[mark:]
+        return found
+
+    def _let(self, node: tree.Let) -> checked.Statement:
+        value = self.code.asking(True).infer(node.value)
+        return checked.Let(self.code.pattern(node.pattern, value.type), value, node.span)
+
+    def _for(self, node: tree.For) -> checked.Statement:
+        pattern: checked.Pattern
+        with self.code.scope.nested():
+            each = formulas.enumerated(
+                self.code, tree.SetBinder(node.pattern, node.domain, node.span)
+            )
+            if each is not None and each.domain is not None:
+                pattern, domain = checked.BindPattern(each.binding), each.domain
+            else:
+                domain = self.code.as_set(node.domain)
+                element = formulas.element_of(self.code, domain, node.domain, "`for` iterates over")
+                pattern = self.code.pattern(node.pattern, element)
+            return checked.For(pattern, domain, self.block(node.body), node.span)
+
+    def _assert(self, node: tree.Assert) -> checked.Statement:
+        """Return an assertion: as code if it can be code, else as a formula."""
+        mark = len(self.symbols.diagnostics.items)
+        condition = self.code.check(node.condition, BOOL)
+        if len(self.symbols.diagnostics.items) == mark:
+            return checked.Assert(condition, not (node.ghost or self.ghostly), node.span)
+        del self.symbols.diagnostics.items[mark:]
+        condition = self.code.as_formula().check(node.condition, BOOL)
+        return checked.Assert(condition, False, node.span)
+
+    # --- messages ---
+
+    def _nothing(self, arguments: tuple[tree.Expression, ...]) -> checked.Statement | None:
+        """Report the mistakes in arguments of something unknown."""
+        for argument in arguments:
+            self.code.infer(argument, ERROR)
+        return None
+
+    def _arguments(
+        self, message: tree.Message, fields: tuple[checked.Field, ...], declared: Span
+    ) -> tuple[checked.Expression, ...]:
+        return self.code.arguments(
+            message.name.text,
+            tuple((f.name, f.type) for f in fields),
+            message.arguments,
+            message.span,
+            declared,
+        )
+
+    def _send(self, node: tree.Send) -> checked.Statement | None:
+        receiver = self.code.infer(node.receiver)
+        if isinstance(receiver.type, SetType | ListType) and isinstance(
+            receiver.type.element, RoleType
+        ):
+            role = receiver.type.element
+            if isinstance(receiver, checked.Every):
+                return self._to_all(node.message, role, node.span)
+            each = self.code.scope.anonymous("to node", role, node.receiver.span)
+            one = self._sending(node.message, checked.Local(each, node.receiver.span), node.span)
+            return one and checked.For(checked.BindPattern(each), receiver, (one,), node.span)
+        if not isinstance(receiver.type, RoleType) and not broken(receiver.type):
+            receiver = self.code.error(
+                Code.TYPE_MISMATCH,
+                f"a message is sent to nodes, and this is of type {receiver.type}",
+                node.receiver.span,
+            )
+        return self._sending(node.message, receiver, node.span)
+
+    def _reply(self, node: tree.Reply) -> checked.Statement | None:
+        if self.sender is None:
+            self.symbols.diagnostics.error(
+                Code.NO_REPLY,
+                "there is no sender to reply to: the event is not a message",
+                node.span,
+                "answer a client with `output …`, a node with `send … to n`",
+            )
+            self._sending(node.message, failure(node.span), node.span)
+            return None
+        return self._sending(node.message, checked.Local(self.sender, node.span), node.span)
+
+    def _sending(
+        self, message: tree.Message, receiver: checked.Expression, span: Span
+    ) -> checked.Statement | None:
+        found = self.symbols.message(message.name)
+        if found is None:
+            return self._nothing(message.arguments)
+        if isinstance(receiver.type, RoleType):
+            self.symbols.traffic.record(found.name, self.role, receiver.type, broadcast=False)
+        arguments = self._arguments(message, found.fields, found.span)
+        return checked.Send(found, arguments, receiver, span)
+
+    def _broadcast(self, node: tree.Broadcast) -> checked.Statement | None:
+        receiver = tree.NameExpression(node.role, node.role.span)
+        is_role = isinstance(
+            self.symbols.declarations.names.get(node.role.text), tree.RoleDeclaration
+        )
+        if not is_role and isinstance(self.code.glance(receiver).type, SetType):
+            return self._send(tree.Send(node.message, receiver, node.span))
+        return self._to_all(node.message, self._receiving_role(node), node.span)
+
+    def _to_all(
+        self, message: tree.Message, role: RoleType | None, span: Span
+    ) -> checked.Statement | None:
+        found = self.symbols.message(message.name)
+        if found is None:
+            return self._nothing(message.arguments)
+        arguments = self._arguments(message, found.fields, found.span)
+        if role is None:
+            return None
+        self.symbols.traffic.record(found.name, self.role, role, broadcast=True)
+        return checked.Broadcast(found, arguments, role, span)
+
+    def _receiving_role(self, node: tree.Broadcast) -> RoleType | None:
+        name = node.role
+        declaration = self.symbols.declarations.names.get(name.text)
+        if self.code.scope.find(name.text) is None and not isinstance(
+            declaration, tree.QuorumDeclaration
+        ):
+            return self.symbols.types.role(name)
+        labels = () if declaration is None else (Label(declaration.name.span, "declared here"),)
+        known = [role.name.text for role in self.symbols.declarations.roles()]
+        self.symbols.diagnostics.error(
+            Code.UNKNOWN_ROLE,
+            f"`broadcast` goes to all nodes of a role, and `{name.text}` is not a role",
+            name.span,
+            suggest(name.text, known) or "to send to one node, write `send … to n`",
+            labels,
+        )
+        return None

@@ -1,0 +1,24 @@
+"""The rule for undefined values, for operators that the checker expands into others.
+
+A value is undefined if an index that it evaluates is out of range. A condition with an undefined
+operand is false in a formula, and a proof obligation in code. Lowering applies that to each node of
+the checked tree. An expansion may drop an operand or put it under a negation, so it goes through
+`strict`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from accordant.typecheck import checked, walk
+
+
+def is_possible(node: checked.Expression) -> bool:
+    """Whether an expression indexes a list."""
+    return any(isinstance(part, checked.Element) for part in walk.everything(node))
+
+
+def strict(operands: Iterable[checked.Expression], value: checked.Expression) -> checked.Expression:
+    """Return `value` as the meaning of an operator that evaluates all its operands first."""
+    partial = tuple(dict.fromkeys(filter(is_possible, operands)))
+    return checked.Call(value.type, None, partial, value, value.span) if partial else value

@@ -1,0 +1,1 @@
+"""Conformance checking of the logs of other programs."""

@@ -1,1 +1,0 @@
-"""Finding invariants: what is guessed, why, and how it is said."""

@@ -1,0 +1,103 @@
+"""Inference for replicated sets and registers, whose lemmas are clauses about tagged rows."""
+
+import pytest
+from accordant.deadline import Deadline
+from accordant.diagnostics import Source
+from accordant.frontend import compile_source
+from accordant.inference.clauses.refinement import refinement_of
+from accordant.inference.clauses.units import Units
+from accordant.inference.numeric.templates import Templates
+from accordant.inference.numeric.walks import Walks
+from accordant.inference.printing.declare import declarations
+from accordant.inference.sampling import sizes
+from accordant.model.sorts import SetSort
+from accordant.pipeline.claims import verify
+from accordant.pipeline.lemmas import extended
+
+from benchmarks.infer import bare
+from tests.compiling import ROOT
+from tests.inference.patiently import CHECK, infer
+
+FOLDER = ROOT / "tests/inference/crdts"
+
+
+def compiled(name, old="", new=""):
+    text = (FOLDER / f"{name}.accord").read_text()
+    assert old in text
+    return compile_source(Source("crdt.accord", text.replace(old, new)))
+
+
+def assert_proved(one):
+    found = infer(one.model.with_marks)
+    assert found.complete, found.reason
+    report = verify(extended(one, found.invariants).model, CHECK)
+    assert {result.status for result in (*report.properties, *report.linearizabilities)} == {
+        "proved"
+    }
+
+
+def test_an_observed_remove_set_with_version_vectors_is_proved():
+    assert_proved(compiled("or_set_vectors"))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    "name", sorted({path.stem for path in FOLDER.glob("*.accord")} - {"or_set_vectors"})
+)
+def test_a_crdt_is_proved_from_safety_alone(name):
+    assert_proved(compiled(name))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", ["vector_clocks", "linearizable_register"])
+def test_a_bundled_spec_is_proved_from_safety_alone(name):
+    assert_proved(bare(ROOT / f"specs/{name}.accord"))
+
+
+@pytest.mark.slow
+def test_causal_broadcast_is_proved_after_the_other_search_has_had_its_time():
+    assert_proved(bare(ROOT / "specs/causal_broadcast.accord"))
+
+
+def test_a_merge_that_revives_removed_elements_is_not_proved():
+    found = infer(
+        compiled("or_set_vectors", " where d.number > clock[d.origin]", " where true").model
+    )
+    assert (found.complete, found.reason) == (False, "a random execution violates no_resurrection")
+    assert found.proved == ("add_wins", "only_added_elements")
+
+
+def test_random_executions_send_sets_of_any_size():
+    model = compiled("or_set_vectors").model
+    walks = Walks(model, sizes.first(model), Templates(model).literals, 0)
+    (declaration,) = model.sorts_of(SetSort)
+    states = walks.states(20, Deadline(None))
+    assert max(len(one) for state in states for one in state.carriers[declaration.sort]) > 4
+    assert not walks.broken
+
+
+def test_times_and_ranks_have_different_units():
+    model = compiled("lww_map").model
+    templates, units = Templates(model), Units(model)
+    unit = {
+        symbol.name.removeprefix("Replica."): units.of(templates.atom(symbol), symbol)
+        for symbol in model.symbols
+    }
+    assert unit["clock"] == unit["store.time"] != unit["rank"] == unit["store.rank"]
+
+
+def test_random_executions_of_a_spec_with_quorums_of_a_set():
+    model = bare(ROOT / "specs/logless_reconfiguration.accord").model
+    walks = Walks(model, sizes.first(model), Templates(model).literals, 0)
+    assert len(walks.states(5, Deadline(None))) > 5
+    assert not walks.broken
+
+
+@pytest.mark.ci
+def test_clauses_about_lists_of_records_compile():
+    one = bare(ROOT / "tests/inference/lists/retries.accord")
+    search = refinement_of(Templates(one.model), sizes.first(one.model), 0, Deadline(None), print)
+    search.search(10.0)
+    printed = declarations(one.model, search.hints)
+    assert printed
+    assert len(extended(one, printed).model.properties) == len(one.model.properties) + len(printed)

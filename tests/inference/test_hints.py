@@ -1,0 +1,67 @@
+"""Inference tells the verifier which invariants each obligation needs; that is only a hint."""
+
+from dataclasses import replace
+
+import pytest
+from accordant.cache import Cache
+from accordant.diagnostics import Source
+from accordant.frontend import compile_source
+from accordant.inference.declaration import Declaration, text_of
+from accordant.pipeline.claims import verify
+from accordant.pipeline.lemmas import extended
+from accordant.prove.prover import Prover
+from accordant.verdict import Proved
+
+from tests.compiling import compile_spec
+from tests.inference.patiently import CHECK, infer
+
+
+@pytest.fixture(scope="module")
+def one():
+    return compile_spec("tests/inference/protocols/handover.accord")
+
+
+@pytest.fixture(scope="module")
+def invariants(one):
+    return infer(one.model).invariants
+
+
+def statuses(report):
+    return {result.status for result in report.properties}
+
+
+def test_each_obligation_is_proved_from_its_hint(one, invariants, monkeypatch):
+    attempt, left_out = Prover._try, []
+
+    def noted(prover, task, chosen, seconds):
+        if task.obligation.action is not None:
+            use = task.obligation.name, task.obligation.action.name
+            hinted = {use[0], *(d.name for d in invariants if use in d.supports)}
+            others = {d.name for d in invariants if d.supports} - hinted
+            assert others.isdisjoint(h.name for h in chosen.hypotheses)
+            left_out.extend(others)
+        return attempt(prover, task, chosen, seconds)
+
+    monkeypatch.setattr(Prover, "_try", noted)
+    assert statuses(verify(extended(one, invariants).model, CHECK)) == {"proved"}
+    assert left_out
+
+
+def test_wrong_hints_lose_no_proof(one, invariants):
+    wrong = [replace(d, supports=(("nothing", "nowhere"),)) for d in invariants]
+    assert statuses(verify(extended(one, wrong).model, CHECK)) == {"proved"}
+
+
+def test_a_hint_at_a_false_invariant_proves_nothing(one):
+    uses = tuple((p.name, a.name) for p in one.model.properties for a in one.model.actions)
+    false = Declaration("absurd", "invariant absurd: false\n", uses)
+    assert "proved" not in statuses(verify(extended(one, [false]).model, CHECK))
+
+
+def test_the_written_spec_finds_the_proofs_in_the_cache(one, invariants, tmp_path):
+    options = replace(CHECK, cache=Cache(tmp_path))
+    verify(extended(one, invariants).model, options)
+    written = compile_source(Source("written.accord", f"{one.source.text}\n{text_of(invariants)}"))
+    verdicts = {result.verdict for result in verify(written.model, options).obligations}
+    assert Proved("cache") in verdicts
+    assert Proved("solver") not in verdicts

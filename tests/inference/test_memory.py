@@ -1,0 +1,50 @@
+"""The lemmas of one search are the first guesses of the next."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from accordant.cache import Cache
+from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.find import Options, find
+from accordant.inference.lemma_cache import recall, remember
+
+from tests.inference.specimens import GREEDY, REGISTRATION, TICKETS, random_lemmas, registration
+
+
+def test_lemmas_come_back_where_their_words_are(tmp_path: Path) -> None:
+    cache, words = Cache(tmp_path), vocabulary(registration())
+    lemmas = random_lemmas(words, 20)
+    remember(cache, "one", lemmas[:3])
+    remember(cache, "one", lemmas)
+    assert [*recall(cache, "one", words)] == lemmas
+    assert not [*recall(cache, "another", words)]
+    assert not [*recall(cache, "one", vocabulary(registration(TICKETS)))]
+
+
+def test_what_is_damaged_is_forgotten(tmp_path: Path) -> None:
+    cache, words = Cache(tmp_path), vocabulary(registration())
+    remember(cache, "one", random_lemmas([w for w in words if len(w.formals) == 2], 1))
+    ((text,),) = cache.near("lemmas of one")
+    digest = json.loads(text)[0][0][0]
+    rows = [[0], [0, 0], [0, 7], [-1, 0]]
+    for damaged in (text[:-3], "{}", "[[]]", *(json.dumps([[[digest, r, True]]]) for r in rows)):
+        cache.store("lemmas of one", [damaged])
+        assert not [*recall(cache, "one", words)]
+
+
+def test_after_an_edit_nothing_is_found_again_and_nothing_is_believed(tmp_path: Path) -> None:
+    options, told = Options(600.0, states=500, cache=Cache(tmp_path), name="spec"), list[str]()
+    assert find(registration(), options, told.append).complete
+    assert any("excluded" in text for text in told)
+    told.clear()
+    edited = REGISTRATION.replace(
+        "send Apply(handle) to", "if handle not in handles: send Apply(handle) to"
+    )
+    assert find(registration(edited), options, told.append).complete
+    assert not any("excluded" in text for text in told)
+    assert not find(registration(GREEDY), options).complete
+    told.clear()
+    assert find(registration(), options, told.append).complete
+    assert not any("excluded" in text for text in told), "a wrong edit has cost nothing"

@@ -1,0 +1,42 @@
+"""Model-written protocols with no invariant: each is proved from its `safety` alone."""
+
+from __future__ import annotations
+
+import pytest
+from accordant.pipeline.claims import verify
+from accordant.pipeline.lemmas import extended
+
+from benchmarks.infer import bare, verdict
+from tests.compiling import ROOT, compile_spec
+from tests.inference.patiently import CHECK, infer
+
+QUICK = {
+    "barrier",  # each value of a counter has a next one
+    "first_committer",  # a clock is common to all keys
+    "handover",  # constants are as assumed, and a node that has not started holds nothing
+    "offsets",  # what is volatile comes back from what is durable
+}
+"""Those that do not take long, and what their proofs hang on."""
+
+FILES = [path.stem for path in sorted((ROOT / "tests/inference/protocols").glob("*.accord"))]
+
+
+@pytest.mark.parametrize(
+    "name",
+    [name if name in QUICK else pytest.param(name, marks=pytest.mark.ci) for name in FILES],
+)
+def test_it_is_proved_from_safety_alone(name: str) -> None:
+    one = compile_spec(f"tests/inference/protocols/{name}.accord")
+    found = infer(one.model)
+    assert found.complete, found.reason
+    report = verify(extended(one, found.invariants).model, CHECK)
+    assert {result.status for result in report.properties} == {"proved"}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    "name", ["previous/multi_paxos_1", "reliable_broadcast", "shard_transfer", "three_phase_commit"]
+)
+def test_a_spec_of_the_library_is_proved_without_its_invariants(name: str) -> None:
+    one = bare(ROOT / f"specs/{name}.accord")
+    assert verdict(one, infer(one.model)) == "proved"

@@ -1,0 +1,94 @@
+"""Inference for protocols with an election and a log that is a list."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from accordant.diagnostics import Source
+from accordant.frontend import compile_source
+from accordant.inference.declaration import text_of
+from accordant.inference.printing.formulas import Phrases
+from accordant.inference.replication.shape import epochs, logs, shape_of
+from accordant.inference.replication.walks import Executions
+from accordant.inference.sampling import sizes
+from accordant.pipeline.claims import verify
+from accordant.pipeline.lemmas import extended
+
+from benchmarks.proofless import without_proof
+from tests.inference.patiently import CHECK, infer
+
+HERE = Path(__file__).parent
+SPECS = HERE.parents[1] / "specs"
+VIEWSTAMPED = SPECS / "viewstamped_replication.accord"
+WHOLE_LOGS = HERE / "replication" / "raft_whole_logs.accord"
+ONE_ENTRY = HERE / "replication" / "raft_one_entry.accord"
+BATCHES = HERE / "replication" / "raft_batches.accord"
+SEQUENCES = HERE / "replication" / "sequence_paxos.accord"
+
+
+def bare(path: Path, old: str = "", new: str = ""):
+    """Return a spec without its proof, and without the property that reads the proof's ghosts."""
+    text = re.sub(r"safety executed_commands_stay:\n(    .*\n)+", "", path.read_text("utf-8"))
+    assert old in text
+    return compile_source(without_proof(Source(str(path), text.replace(old, new))))
+
+
+@pytest.mark.parametrize(
+    ("path", "expected"),
+    [
+        (VIEWSTAMPED, ("view", "Replica.normal", "n.normal = n.view and n.view.owner = n")),
+        (WHOLE_LOGS, ("term", "0", "n is Leader")),
+    ],
+)
+def test_the_shape_is_read_from_the_handlers(path, expected):
+    model = bare(path).model
+    role = next(logs(model))[0].of
+    walks = Executions(model, sizes.first(model), epochs(model, role), 0)
+    shape = shape_of(model, [walks.execution() for _ in range(25)])
+    leads = Phrases(model).say(shape.leads, {shape.node: "n"})
+    assert (shape.log.declared, shape.epoch.declared, str(shape.tag), leads) == ("log", *expected)
+
+
+def test_a_list_without_quorums_is_no_replicated_log():
+    assert not [*logs(bare(HERE / "lists" / "mirror.accord").model)]
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        *(
+            pytest.param(path, marks=pytest.mark.ci)
+            for path in (VIEWSTAMPED, WHOLE_LOGS, ONE_ENTRY)
+        ),
+        *(pytest.param(path, marks=pytest.mark.slow) for path in (BATCHES, SEQUENCES)),
+    ],
+    ids=lambda path: path.stem,
+)
+def test_logs_are_proved_from_safety_alone(path):
+    one = bare(path)
+    assert "ghost" not in one.source.text
+    found = infer(one.model)
+    assert found.complete, found.reason
+    # As text, so that the verifier has no hints.
+    text = f"{one.source.text}\n{text_of(found.invariants)}"
+    assert "history leader_had(" in text
+    for model in (
+        extended(one, found.invariants).model,
+        compile_source(Source(str(path), text)).model,
+    ):
+        assert {result.status for result in verify(model, CHECK).properties} == {"proved"}
+
+
+@pytest.mark.ci
+def test_the_inferred_proof_does_not_hold_of_a_broken_protocol():
+    found = infer(bare(WHOLE_LOGS).model)
+    broken = bare(WHOLE_LOGS, " and log[length - 1].term = term", "")
+    report = verify(extended(broken, found.invariants).model, replace(CHECK, timeout=150.0))
+    assert report.status == "not inductive"
+    assert (report.properties[0].property.name, report.properties[0].status) == (
+        "agreement",
+        "unknown",
+    )

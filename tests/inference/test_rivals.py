@@ -1,0 +1,48 @@
+"""Searches for invariants beside each other, by other chance."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+from accordant.deadline import Deadline
+from accordant.inference import portfolio as rivals
+from accordant.inference.find import Found, Options
+from accordant.inference.portfolio import find_with_rivals
+from accordant.model.system import Model
+
+from tests.inference.specimens import registration
+
+
+def wandering(
+    model: Model, options: Options, progress: Callable[[str], None] = lambda text: None
+) -> Found:
+    """Search without end."""
+    deadline = Deadline(options.seconds)
+    while deadline.remaining > 0:
+        progress("wandering")
+    return Found((), False, "time ran out")
+
+
+def giving_up(
+    model: Model, options: Options, progress: Callable[[str], None] = lambda text: None
+) -> Found:
+    """Find nothing."""
+    progress("giving up")
+    return Found((), False, "nothing is left")
+
+
+@pytest.mark.parametrize("alone", [wandering, giving_up])
+def test_another_search_succeeds_where_the_first_does_not(
+    monkeypatch: pytest.MonkeyPatch, alone: Callable[..., Found]
+) -> None:
+    monkeypatch.setattr(rivals, "_ALONE", 0.0)
+    monkeypatch.setattr(rivals, "find", alone)
+    found = find_with_rivals(registration(), Options(seconds=120.0), 1)
+    assert found.complete
+    assert found.invariants
+
+
+def test_a_short_search_is_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(rivals, "Aside", None)
+    assert find_with_rivals(registration(), Options(), 3).complete

@@ -1,0 +1,106 @@
+"""Whatever invariant inference may print compiles, and means what its lemmas mean."""
+
+from pathlib import Path
+from random import Random
+
+import pytest
+from accordant.diagnostics import Source
+from accordant.finite.evaluate import evaluate
+from accordant.frontend import compile_source
+from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.lemma import Lemma, Part
+from accordant.inference.printing.declare import declarations
+from accordant.inference.printing.grouping import meanings
+from accordant.inference.quorum_facts import missing_facts
+from accordant.model.term import conjunction
+from accordant.pipeline.lemmas import extended
+
+from tests.end_to_end.specs import specs
+from tests.end_to_end.states import any_state, small_starts
+from tests.inference.specimens import random_lemmas
+
+
+def lemma_groups(model):
+    """Every predicate alone in both polarities, and random pairs, grouped as they are printed."""
+    words = vocabulary(model)
+    lemmas = [
+        Lemma(tuple(v.sort for v in word.formals), (Part(word, row, truth),))
+        for word in words
+        for row in [tuple(range(len(word.formals)))]
+        for truth in (True, False)
+    ]
+    if sum(not word.rigid for word in words) > 1:
+        lemmas += random_lemmas(words, 40)
+    return [meaning.lemmas for meaning in meanings(lemmas)]
+
+
+def round_trip(text):
+    one = compile_source(Source("random.accord", text))
+    groups, printed = lemma_groups(one.model), []
+    taken = {property_.name for property_ in one.model.properties}
+    for lemmas in groups:
+        printed += declarations(one.model, lemmas, taken)
+        taken.add(printed[-1].name)
+    model = extended(one, printed).model
+    formulas = {property_.name: property_.formula for property_ in model.properties}
+    random = Random(0)
+    starts = list(small_starts(model, random, 6))
+    states = [*starts, *(any_state(model, start, random) for start in starts * 3)]
+    for lemmas, declaration in zip(groups, printed, strict=True):
+        meant, read = conjunction(lemma.formula for lemma in lemmas), formulas[declaration.name]
+        for state in states:
+            assert evaluate(meant, state, {}) == evaluate(read, state, {}), (
+                declaration.text,
+                meant,
+            )
+
+
+@pytest.mark.parametrize("seed", [0, 1, 6, 14, 23, 26])
+@pytest.mark.default_cases("0", "6")
+def test_random_specs(seed):
+    round_trip(next(specs(seed))[1])
+
+
+def test_a_boolean_field_of_a_record():
+    round_trip((Path(__file__).parent / "found_bool.accord").read_text())
+
+
+SHORT_NAMES = """protocol Short
+enum Side: o, s
+enum Other: o, t
+ordered Round owned by Node
+quorum Most of Node: 2 * size > total
+definition n(x: Node): x.side = o
+definition p: true
+ghost q: bool
+message Hello(side: Side, other: Other)
+role Node:
+    side: Side = s
+    round: Round
+    on start: broadcast Hello(side, t) to Node
+    on Hello(x, _) when round.owner = self: side := x
+possible what_hello_means: p
+"""
+
+
+def test_printed_names_avoid_those_of_the_spec():
+    round_trip(SHORT_NAMES)
+    one = compile_source(Source("short.accord", SHORT_NAMES))
+    facts = [fact.declaration for fact in missing_facts(one.model, None)]
+    assert len(extended(one, facts).model.facts) == len(facts) > 0
+
+
+def test_the_state_of_a_byzantine_role():
+    round_trip(
+        """protocol Faulty
+parameter f
+byzantine at most f of Node
+output Done
+role Node:
+    started: bool
+    on start:
+        started := true
+        output Done
+safety done: forall n: Node: n is correct and output Done at n implies n.started
+"""
+    )

@@ -1,0 +1,63 @@
+"""Steps that break a claim."""
+
+from __future__ import annotations
+
+import pytest
+from accordant.deadline import Deadline
+from accordant.finite.evaluate import evaluate
+from accordant.finite.successors import machine
+from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.sampling.sizes import as_proofs_see
+from accordant.inference.search.cti_solver import Steps
+from accordant.modelcheck.bmc.expansion import Expansion
+from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.prove.facts import prove_facts, usable
+from msgspec.structs import replace
+
+from tests.compiling import compile_spec, model_of
+from tests.inference.specimens import ELECTION, random_lemmas, registration, smallest
+
+
+@pytest.mark.parametrize("name", ["paxos", "shard_transfer"])
+def test_a_step_is_found_where_the_search_for_executions_has_one(name: str) -> None:
+    """That grounds each way to take a step, and each row of a claim, whatever its elements."""
+    model, never = compile_spec(f"specs/{name}.accord").model.without_instances, Deadline(None)
+    steps, expansion = Steps(model, smallest(model), never), Expansion(model, smallest(model))
+    every = Unrolling(expansion, from_initial=False)
+    every.grow()
+    answers = set()
+    for lemma in random_lemmas(vocabulary(model), 60):
+        holds = expansion.holds(lemma.formula)
+        broken = every.solve([every.literal(0, holds), -every.literal(1, holds)], never)
+        assert (steps.needed(lemma, []) is None) == broken
+        answers.add(broken)
+        if broken:
+            found = steps.breaking(lemma)
+            action, arguments = found.step.action, found.step.arguments
+            for state in (found.state, *found.others[:1]):
+                assert evaluate(action.guard, state, arguments)
+                assert evaluate(lemma.formula, state, {})
+                assert not evaluate(
+                    lemma.formula, machine(model).apply(action, state, arguments), {}
+                )
+    assert answers == {True, False}
+
+
+def test_a_state_has_nothing_in_it_without_a_need() -> None:
+    model = registration()
+    steps = Steps(model, smallest(model), Deadline(None))
+    assert steps.needed(model.properties[0], []) is None
+    state = steps.breaking(model.properties[0]).state
+    rows = {symbol.name: len(rows) for symbol, rows in state.relations.items() if rows}
+    assert rows == {"sent.Granted": 1, "Applicant.handles": 1}
+
+
+@pytest.mark.parametrize("with_facts", [True, False])
+def test_of_quorums_a_proof_knows_the_facts(with_facts: bool) -> None:
+    model = model_of(ELECTION)
+    facts = usable(model, prove_facts(model, None)) if with_facts else ()
+    model, scope = replace(model, axioms=(*model.axioms, *facts)), smallest(model)
+    real, free = (Steps(model, s, Deadline(None)) for s in (scope, as_proofs_see(model, scope)))
+    (one_winner,) = (one for one in model.properties if one.kind == "safety")
+    assert real.needed(one_winner, model.properties) is not None, "two majorities do meet"
+    assert (free.needed(one_winner, model.properties) is not None) == with_facts

@@ -1,0 +1,85 @@
+"""Whatever can be said in the words of a spec is a declaration that the compiler takes."""
+
+from __future__ import annotations
+
+import pytest
+from accordant.deadline import Deadline
+from accordant.inference.atoms.facts import Facts
+from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.declaration import Declaration
+from accordant.inference.lemma import Lemma
+from accordant.inference.printing.declare import declarations
+from accordant.inference.printing.formulas import Phrases, name_variables
+from accordant.modelcheck.bmc.expansion import Expansion
+from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.modelcheck.scope import carriers
+from accordant.pipeline.lemmas import extended
+from msgspec.structs import replace
+
+from tests.compiling import compile_spec
+from tests.inference.specimens import random_lemmas, registration, smallest
+
+VERDICTS = """\
+protocol Verdicts
+
+message Verdict(guilty: bool)
+
+role Judge single:
+    on start: broadcast Verdict(true) to Reporter
+
+role Reporter:
+    durable told: bool
+    on Verdict(_): told := true
+
+safety there_was_a_verdict: forall r: Reporter: r.told implies sent Verdict(_)
+"""
+
+
+def test_a_message_is_spoken_of_whatever_is_in_it() -> None:
+    """There need not be one lemma for each value of a field."""
+    model = registration(VERDICTS)
+    phrases = Phrases(model)
+    said = {phrases.say(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
+    assert {"sent Verdict(_)", "sent Verdict(true)"} <= said
+
+
+@pytest.mark.parametrize(
+    "path", ["specs/reliable_broadcast.accord", "tests/inference/protocols/believed.accord"]
+)
+def test_of_a_faulty_node_only_is_said_what_means_something(path: str) -> None:
+    """Its variables mean nothing, nor do its constants."""
+    one = compile_spec(path)
+    model, words = one.model, vocabulary(one.model)
+    scope = smallest(model)
+    sizes_ = {sort: len(elements) for sort, elements in carriers(model, scope).items()}
+    facts = Facts.of(model, words, sizes_)
+    count = len(facts.facts)
+    lemmas = {Lemma.of(facts, [n], [held] * count) for n in range(count) for held in (True, False)}
+    taken = [property_.name for property_ in model.properties]
+    assert extended(one, declarations(model, tuple(lemmas), taken)).warnings == one.warnings
+
+
+@pytest.mark.parametrize("name", ["multi_paxos", "primary_backup", "three_phase_commit"])
+def test_a_declaration_says_what_its_lemma_does(name: str) -> None:
+    """Of sets of records, of optional fields, and of a message that two roles send."""
+    one = compile_spec(f"specs/{name}.accord")
+    lemmas = random_lemmas(vocabulary(one.model), 80)
+    taken, said = [p.name for p in one.model.properties], list[Declaration]()
+    for lemma in lemmas:
+        said += declarations(one.model, [lemma], taken)
+        taken.append(said[-1].name)
+    model = extended(one, said).model
+    expansion = Expansion(replace(model, actions=()), smallest(one.model))
+    states = Unrolling(expansion, from_initial=False)
+    for lemma, read, text in zip(lemmas, model.properties[-len(said) :], said, strict=True):
+        same = expansion.circuit.equivalence(*map(expansion.holds, (lemma.formula, read.formula)))
+        assert not states.solve([-states.literal(0, same)], Deadline(None)), text.text
+
+
+def test_a_quorum_has_reported_less_than_a_value_or_still_can() -> None:
+    model = compile_spec("tests/inference/protocols/abd.accord").model
+    phrases, fading = Phrases(model), [word for word in vocabulary(model) if word.fading]
+    assert (
+        "exists m: Majority: forall t: Replica: t in m implies t.version < v"
+        " or (exists w: Version: sent Have(s, w, _) from t to r and w < v)"
+    ) in [phrases.say(word.term, name_variables(word.formals, ())) for word in fading]

@@ -1,1 +1,0 @@
-"""Trace validation for the logs of other programs."""

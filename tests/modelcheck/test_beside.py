@@ -1,0 +1,160 @@
+"""The search for executions in a process of its own."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from threading import Event
+from types import SimpleNamespace
+from typing import Any
+
+import accordant
+import pytest
+from accordant.deadline import limited
+from accordant.inference.find import Found
+from accordant.modelcheck.background import Beside, Question, answers
+from accordant.modelcheck.enumeration import search_scopes
+from accordant.modelcheck.replay import broken_properties
+from accordant.modelcheck.search import Search
+from accordant.pipeline import lemmas as found
+from accordant.pipeline.claims import VerifyOptions
+from accordant.verdict import NotReached, Reachable
+
+from tests.compiling import compile_spec, compile_text
+from tests.inference.specimens import ALARM, written
+
+SPEC = "specs/flawed/one_phase_paxos.accord"
+
+
+def test_its_executions_are_those_of_the_model() -> None:
+    model = compile_spec(SPEC).model.without_scenarios
+    with Beside(model, ["agreement", "validity"], 3.0) as search:
+        search.wait(60.0)
+        assert search.has_found
+        answers = search.answers
+    broken = answers["agreement"]
+    assert isinstance(broken, Reachable)
+    assert "agreement" in broken_properties(model, broken.trace.states[-1])
+    assert all(step.action in model.actions for step in broken.trace.steps)
+    assert isinstance(answers["validity"], NotReached)
+
+
+def test_it_ends_when_nobody_needs_it_any_more() -> None:
+    with Beside(compile_spec("specs/paxos.accord").model, ["agreement"], 600.0) as search:
+        assert not search.has_found
+    assert search._process.returncode is not None
+    assert search.answers == {}
+
+
+def test_an_execution_ends_the_search_for_invariants(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(found, "_FIRST_SEARCH", 0.0)
+    monkeypatch.setattr(found, "_LEAST", 0.0)
+    one = compile_spec(SPEC)
+    plain = replace(one, model=one.model.without_scenarios)
+    report = found.verify_with_found(plain, VerifyOptions(), lambda *told: None, 60.0)
+    (agreement,) = (r for r in report.properties if r.property.name == "agreement")
+    assert agreement.status == "refuted"
+    assert report.inferred.notes == ()
+
+
+def test_the_search_for_invariants_is_in_the_time_that_is_told(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    clock = [0.0]
+    find = found._find
+
+    def slow(*told: Any) -> Any:
+        clock[0] += 100.0
+        return find(*told)
+
+    monkeypatch.setattr(found, "_find", slow)
+    monkeypatch.setattr(found, "time", SimpleNamespace(monotonic=lambda: clock[0]))
+    one = compile_text(ALARM)
+    report = found.verify_with_found(one, VerifyOptions(), lambda *told: None, 60.0)
+    assert (report.status, report.seconds) == ("proved", 100.0)
+
+
+class Scripted:
+    """Stands in for the search process."""
+
+    def __init__(self, *question: Any) -> None:
+        self.question, self.found, self.answers = question, Event(), {}
+        self.has_found = self.has_ended = False
+
+    def __enter__(self) -> Scripted:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        pass
+
+    def wait(self, seconds: float) -> None:
+        pass
+
+
+@pytest.mark.parametrize(("given", "least", "most"), [({}, 800, 900), ({"search": 70}, 69, 70)])
+def test_both_searches_get_the_time_limit_unless_an_option_says_less(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, given: Any, least: float, most: float
+) -> None:
+    searches, attempts, find = [], [], found._find
+
+    def unlucky(one: Any, options: VerifyOptions, progress: Any, seconds: float) -> Found:
+        attempts.append((options.seed, seconds))
+        if len(attempts) < 3:
+            return Found((), False, "the search made no progress")
+        return find(one, options, progress, seconds)
+
+    monkeypatch.setattr(found, "_find", unlucky)
+    monkeypatch.setattr(found, "Beside", lambda *q: searches.append(Scripted(*q)) or searches[-1])
+    path = written(tmp_path, ALARM)
+    assert accordant.verify(path, timeout=1000, cache=False, **given).status == "proved"
+    assert len({seed for seed, _ in attempts}) == 3
+    assert least < searches[0].question[2] <= most
+    assert attempts[0][1] == (240 if given else searches[0].question[2])
+
+
+def test_an_execution_interrupts_inference_that_reports_no_progress(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    search = Scripted()
+
+    def silent() -> None:
+        search.found.set()
+        while True:
+            next(search_scopes(model))
+
+    model = compile_text(ALARM).model
+    monkeypatch.setattr(found, "_find", lambda *told: limited(60.0, silent))
+    beside = partial(found.find_beside, None, VerifyOptions(), search, lambda *told: None, 60.0)
+    assert limited(120.0, beside) is None
+
+
+def test_the_search_goes_on_to_larger_instances_when_the_usual_ones_are_finished() -> None:
+    model = compile_text(
+        """protocol Climb
+counter Height
+request Up
+role Climber single:
+    durable height: Height
+    durable top: bool
+    on request Up:
+        top := height > zero.next.next.next.next
+        height := height.next
+safety below: not Climber.top
+"""
+    ).model
+    sweep = Search(model).sweep
+    assert sweep.violation("below", 600) is None
+    assert sweep.idle
+    sweep.agenda.endless = True
+    assert len(sweep.violation("below", 600).trace.steps) == 6
+
+
+def test_the_search_ends_when_nothing_is_left_and_says_what_it_has_checked() -> None:
+    *_, (name, last) = answers(Question(compile_text(ALARM).model, ("only_if_pressed",), 3600.0))
+    assert name == "only_if_pressed"
+    assert [instance.sizes for instance in last.complete] == [
+        "1 Button, 2 Bell",
+        "1 Button, 3 Bell",
+    ]
+    assert last.partial == ()

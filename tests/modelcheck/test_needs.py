@@ -1,0 +1,181 @@
+"""The sizes that claims need, and the order in which a search takes instances."""
+
+from __future__ import annotations
+
+from itertools import islice
+from pathlib import Path
+
+import pytest
+from accordant.deadline import Deadline
+from accordant.frontend import compile_file
+from accordant.modelcheck.agenda import Agenda
+from accordant.modelcheck.bmc.expansion import Expansion
+from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.modelcheck.enumeration import growing_scopes
+from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.needs import (
+    claim_needs,
+    counterexample_sizes,
+    is_inductive,
+    minimum_sizes,
+)
+from accordant.modelcheck.scope import uniform_scopes, with_parameters
+from accordant.modelcheck.search import Search
+from accordant.pipeline.claims import VerifyOptions, verify
+from msgspec.structs import replace
+
+from tests.compiling import compile_spec, model_of
+from tests.inference.specimens import GREEDY
+
+TERMS = Path(__file__).parents[2] / "benchmarks/broken/terms_broken.accord"
+
+SHELF = """protocol Shelf
+opaque Item
+ordered Rank
+request Put(item: Item, rank: Rank)
+role Node:
+    durable items: set Item
+    durable ranks: set Rank
+    durable last: option Item
+    durable top: Rank
+    on request Put(item, rank):
+        items += item
+        ranks += rank
+        last := some item
+        top := rank
+"""
+THREE = (
+    "forall n: Node, a, b, c: Item: "
+    "a in n.items and b in n.items and c in n.items implies a = b or b = c or a = c"
+)
+
+
+def shelf(formula):
+    return model_of(f"{SHELF}safety claim: {formula}\n")
+
+
+def scope_of(model, **sizes):
+    return next(growing_scopes(model, sizes))
+
+
+@pytest.mark.parametrize(
+    ("formula", "needs"),
+    [
+        ("forall n: Node, a: Item: a in n.items", {}),
+        ("forall n: Node, a, b: Item: a in n.items and b in n.items implies a = b", {"Item": 2}),
+        ("forall m, n: Node: m.top = n.top", {"Node": 2, "Rank": 2}),
+        ("forall n: Node: n.top = zero", {"Rank": 2}),
+        (THREE, {"Item": 3}),
+        ("not exists m, n: Node, a: Item: m != n and a in m.items and a in n.items", {"Node": 2}),
+        ("forall n: Node, a, b: Rank: zero < a and a < b implies b in n.ranks", {"Rank": 3}),
+        ("forall m: Node: exists n: Node: m != n", {}),
+        ("forall m, n: Node: m = n or m != n", {}),
+    ],
+)
+def test_a_formula_gives_least_sizes(formula, needs):
+    assert claim_needs(shelf(formula)) == {"claim": needs}
+
+
+def test_several_claims_need_what_each_of_them_needs():
+    model = model_of(
+        f"{SHELF}safety three: {THREE}\n"
+        "safety same: forall m, n: Node, a, b: Item: a in m.items and b in n.items implies a = b\n"
+    )
+    assert minimum_sizes(model, ["three"]) == {"Item": 3}
+    assert minimum_sizes(model) == {"Item": 2}
+
+
+def test_an_assertion_has_needs():
+    model = model_of(f"{SHELF}        assert forall other in items: other = item\n")
+    assert [*claim_needs(model).values()] == [{"Item": 2}]
+
+
+@pytest.mark.parametrize("name", ["paxos", "shard_transfer", "raft_election"])
+def test_the_solver_finds_no_violating_state_below_the_least_sizes(name):
+    model = replace(compile_spec(f"specs/{name}.accord").model, actions=())
+    usual, needs, checked = next(uniform_scopes(model, 3)), claim_needs(model), 0
+    for sort, size in {pair for own in needs.values() for pair in own.items()}:
+        for scope in with_parameters(model, usual.resized(sort, size - 1).sizes):
+            states = Unrolling(Expansion(model, scope), from_initial=False)
+            for claim in (p for p in model.properties if needs[p.name].get(sort) == size):
+                broken = states.literal(0, -states.expansion.holds(claim.formula))
+                assert not states.solve([broken], Deadline(None)), claim.name
+                checked += 1
+    assert checked
+
+
+def test_a_bug_that_needs_more_values_than_usual_is_found():
+    found = Search(shelf(THREE)).find_violation("claim", 120)
+    assert len(found.trace.steps) == 3
+
+
+def test_a_counterexample_to_induction_gives_sizes_that_the_formula_does_not():
+    model = model_of(
+        SHELF
+        + "        crowded := exists a, b, c in items: a != b and b != c and a != c\n"
+        + "    durable crowded: bool\n"
+        + "safety claim: forall n: Node: not n.crowded\n"
+    )
+    assert claim_needs(model) == {"claim": {}}
+    assert is_inductive(model, scope_of(model, Item=2), None, 600) is True
+    assert is_inductive(model, scope_of(model, Item=3), None, 600) is False
+    report = verify(model, VerifyOptions(counterexample_seconds=120))
+    assert [sizes["Item"] for sizes in counterexample_sizes(model, report.obligations)] == [3]
+    assert report.status == "refuted"
+
+
+def test_a_violated_initial_state_or_assertion_is_not_inductive():
+    for model in (
+        shelf("forall n: Node, a: Item: a in n.items"),
+        model_of(f"{SHELF}        assert rank = zero\n"),
+    ):
+        assert is_inductive(model, scope_of(model), None, 600) is False
+
+
+def test_only_instances_in_which_a_claim_can_fail_count_as_checked():
+    model = model_of(GREEDY.replace("!= some applicant", "is none", 1))
+    sweep = Sweep(model, [scope_of(model, Applicant=n) for n in (1, 2)])
+    assert sweep.violation("one_owner", 600) is None
+    (complete,), partial = sweep.coverage("one_owner")
+    assert (complete.sizes, partial) == ("1 Registrar, 2 Applicant, 1 Handle", ())
+
+
+def test_an_instance_that_was_searched_narrowly_is_partial(monkeypatch):
+    monkeypatch.setattr("accordant.modelcheck.explicit.reachability._TURNS", ((64, 600.0),))
+    model = model_of(GREEDY.replace("!= some applicant", "is none", 1))
+    sweep = Sweep(model, [scope_of(model, Applicant=3, Handle=3)])
+    assert sweep.violation("one_owner", 600) is None
+    complete, (partial,) = sweep.coverage("one_owner")
+    assert complete == ()
+    assert partial.states > 0
+
+
+def taken(agenda, is_small):
+    """Yield the sizes of each turn, in a search where a turn takes a second."""
+    while (scope := agenda.take()) is not None:
+        sizes = dict(scope.sizes)
+        yield sizes
+        agenda.record(scope, 1.0, finished=is_small(sizes))
+
+
+def test_planned_instances_are_taken_in_order_while_they_finish():
+    model = compile_file(TERMS).model
+    planned = [*islice(growing_scopes(model), 6)]
+    agenda = Agenda(model, planned, [{"Command": 2}])
+    assert [*taken(agenda, lambda sizes: True)] == [dict(scope.sizes) for scope in planned]
+    agenda.endless = True
+    assert agenda.take() not in (None, *planned)
+
+
+def test_time_is_shared_with_the_smallest_unfinished_instances():
+    model = compile_file(TERMS).model
+    large = scope_of(model, Server=3, Command=2, Term=4, Index=4)
+    agenda = Agenda(model, [large], [{"Command": 2}], {"Command": 2})
+    turns = [*islice(taken(agenda, lambda s: s["Server"] + s["Term"] + s["Index"] < 8), 90)]
+    lean = [(s["Server"], s["Term"], s["Index"]) for s in turns if s != dict(large.sizes)]
+    assert len(lean) == 45
+    assert lean[0] == (2, 2, 2)
+    assert max(map(sum, lean)) <= 9
+    assert {sum(sizes) for sizes in lean[-20:]} == {8}
+    assert lean.count((2, 4, 2)) > 1
+    assert {s["Command"] for s in turns} == {2}

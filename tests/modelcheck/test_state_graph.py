@@ -1,0 +1,97 @@
+"""The native state graph against the evaluator's, and limits that do not depend on time."""
+
+from pathlib import Path
+
+import pytest
+from accordant.cache import Cache
+from accordant.deadline import Deadline, OutOfTime
+from accordant.modelcheck.enumeration import small_instances
+from accordant.modelcheck.initial_states import starts
+from accordant.modelcheck.liveness import eventually as eventual
+from accordant.modelcheck.liveness import possible
+from accordant.modelcheck.liveness.fairness import labelled
+from accordant.modelcheck.liveness.instances import with_sets
+from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.state_graph import CompiledGraph
+from accordant.native.build import compiler
+
+from tests.compiling import model_of
+from tests.modelcheck.test_eventual import LEAVES, LEFT, SERVED, lock
+from tests.modelcheck.test_livelock import DUEL, RESENDS
+
+SHARED_TIMER = (Path(__file__).parent / "liveness" / "shared_timer.accord").read_text("utf-8")
+MODELS = {
+    "starves": lambda: lock(SERVED),
+    "leaves": lambda: lock(LEAVES),
+    "without": lambda: lock(f"left without Server: {LEFT}"),
+    "resends": lambda: model_of(RESENDS),
+    "duel": lambda: model_of(DUEL),
+}
+
+
+@pytest.mark.skipif(compiler() is None, reason="there is no C compiler")
+@pytest.mark.parametrize("name", MODELS)
+def test_both_graphs_give_the_same_answers(name):
+    model = MODELS[name]()
+    *_, scope = (scope for needed, scope in small_instances(model) if needed)
+    start = next(starts(model, with_sets(model, scope), {}))
+    instance = Instance(labelled(model, model.eventualities[0]), start)
+
+    def answers(space):
+        space.expand(10**6, Deadline(None))
+        states, kinds = list(space.states), space.graph.kinds
+        good = bytearray(len(states))
+        space.spread(good, [n for n, mark in enumerate(space.marks) if mark.before])
+        steps = [{(states[t], kinds[k]) for t, k in space.graph.steps(n)} for n in range(len(good))]
+        rows = range(instance.labels.rows)
+        cycles = [space.search(row) for row in rows]
+        return cycles, dict(zip(states, zip(space.marks, steps, good, strict=True), strict=True))
+
+    assert answers(CompiledGraph(instance.layout, instance.labels)) == answers(instance.space)
+
+
+def test_a_bug_in_a_large_optional_instance_is_found():
+    model = model_of(SHARED_TIMER)
+    verdict = eventual.decide(model, model.eventualities[0], 600.0).verdict
+    assert verdict.bound.endswith("1 Participant, 2 Transaction")
+
+
+def test_an_instance_over_the_limit_is_searched_in_part_and_reported():
+    model = lock(LEAVES)
+    (skipped,) = eventual.decide(model, model.eventualities[0], 600.0, states=2_000).verdict.skipped
+    assert skipped.sizes == "1 Server, 3 Client"
+    assert 0 < skipped.states <= 2_000
+
+
+FLAGS = """
+protocol Flags
+role Node never crashes:
+    done: bool
+    on start: done := true
+possible can: forall n: Node: n.done
+eventually will: forall n: Node: not n.done leads to n.done
+"""
+
+
+@pytest.mark.parametrize("checker", [eventual, possible])
+def test_wherever_time_runs_out_the_verdict_is_unknown(checker, monkeypatch, tmp_path):
+    model = model_of(FLAGS)
+    (claim,) = model.eventualities if checker is eventual else model.possibilities
+    whole = checker.decide(model, claim, 600.0)
+
+    def check(_):
+        nonlocal left
+        left -= 1
+        if left < 0:
+            raise OutOfTime
+
+    monkeypatch.setattr(Deadline, "check", check)
+    for allowed in range(100):
+        left = allowed
+        result = checker.decide(model, claim, 600.0, Cache(tmp_path))
+        if left >= 0:
+            break
+        assert result.status == "unknown"
+    assert allowed > 10
+    assert result == whole
+    assert len(whole.verdict.instances) == 3

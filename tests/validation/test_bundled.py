@@ -1,0 +1,52 @@
+"""The bundled modules validate, their mutants do not, and the validator stands alone."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+from accordant.validation.validator import validate
+
+from benchmarks.mutant_replay import replay
+from benchmarks.validation_mutants import OPERATORS, judge, judge_quickly, mutants
+from tests.compiling import ROOT, compile_spec
+
+CHEAP = ("paxos", "two_phase_commit", "vector_clocks")
+NAMES = sorted(path.stem for path in (ROOT / "specs").glob("*.accord"))
+
+
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if name in CHEAP else pytest.mark.ci) for name in NAMES]
+)
+def test_a_bundled_module_validates(name):
+    compiled = compile_spec(f"specs/{name}.accord")
+    text = (ROOT / "generated" / f"{name}.py").read_text(encoding="utf-8")
+    checks = validate(text, compiled.protocol, compiled.model).checks
+    assert [check for check in checks if check.status != "validated"] == []
+    handlers = {(a.role, a.handler) for a in compiled.model.actions if not a.skips}
+    handlers = {(role, name) for role, name in handlers if name.startswith("on_")}
+    assert handlers
+    assert handlers <= {(check.role, check.name) for check in checks}
+
+
+def test_the_validator_imports_nothing_of_the_emitter():
+    package = ROOT / "compiler/accordant/validation"
+    names = ", ".join(f"accordant.validation.{path.stem}" for path in package.glob("[a-z]*.py"))
+    script = f"import sys, {names}; print(*sys.modules)"
+    done = subprocess.run(
+        [sys.executable, "-c", script], capture_output=True, text=True, check=True
+    )
+    assert "accordant.validation.validator" in done.stdout.split()
+    assert [name for name in done.stdout.split() if name.startswith("accordant.emit")] == []
+
+
+@pytest.mark.ci
+def test_mutants_that_validate_behave_like_their_originals():
+    sample = mutants(["paxos", "pn_counter", "raft_election"], 30, seed=0)
+    assert {mutant.operator for mutant in sample} == set(OPERATORS)
+    verdicts = [(mutant, judge(mutant)[0]) for mutant in sample]
+    assert sum(status == "differs" for _, status in verdicts) >= len(sample) / 2
+    survivors = {m.title: replay(m) for m, status in verdicts if status == "validated"}
+    assert {title: found for title, found in survivors.items() if "different" in found} == {}
+    assert all(judge_quickly(mutant)[0] == status for mutant, status in verdicts[:10])

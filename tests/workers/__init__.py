@@ -1,1 +1,0 @@
-"""Work in pieces: handed out, answered, lost."""
