@@ -259,8 +259,9 @@ def test_an_upgrade_is_checked():
         "confirmed",
         {"spec", "stop"},
     )
-    assert run(*CHECK, "--from", "old.accord", "--mode", "rolling").code == 3
-    assert "--from" in run(*CHECK).err
+    rolling = run(*CHECK, "--from", "old.accord", "--mode", "rolling")
+    assert (rolling.code, rolling.out.endswith("its upgrade (rolling)\n")) == (3, True)
+    assert run(*CHECK).err.rstrip().endswith("--from")
 
 
 def test_an_upgrade_cannot_declare_an_infinite_sum():

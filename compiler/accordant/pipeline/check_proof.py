@@ -53,10 +53,9 @@ def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCh
             )
         except Refused as error:
             arguments = plan.arguments if plan else one.source.path
-            raise UsageError(
-                f"{file} is refused: {error}\n"
-                f"`accordant verify {arguments} --certificate FILE` writes a new certificate"
-            ) from None
+            new = f"\n`accordant verify {arguments} --certificate FILE` writes a new certificate"
+            advice = "" if "--from" in str(error) else new  # that one would lack the upgrade
+            raise UsageError(f"{file} is refused: {error}{advice}") from None
     verdicts = [
         (part, v.name, v.status, v.reason) for part, of in checked.parts.items() for v in of
     ]

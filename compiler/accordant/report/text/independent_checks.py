@@ -42,7 +42,9 @@ def proof_lines(data: ProofCheck) -> Iterator[str]:
         if without := data.obligations - scripts.written:
             text += f"; no script for {plural(without, 'obligation')} listed above"
         yield text
-    upgrades = f", and its upgrade ({'; '.join(data.upgrades)})" if data.upgrades else ""
+    failed = (one.part for one in (*data.rejected, *data.undecided) if one.part != "spec")
+    modes = [*dict.fromkeys(failed)] or data.upgrades
+    upgrades = f", and its upgrade ({'; '.join(modes)})" if data.upgrades else ""
     yield ""
     yield f"{data.status}: the proof of {data.protocol}{upgrades}"
 

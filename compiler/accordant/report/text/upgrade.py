@@ -73,7 +73,7 @@ def _advice(data: Verification, upgrade: Upgrade) -> Iterator[str]:
     if upgrade.unsafe is not None:
         yield f"{upgrade.unsafe} is unsafe by itself, so no upgrade from it can be proved."
     elif data.status == "refuted":
-        yield "If state was renamed or reshaped, migrate it with `on upgrade:`."
+        yield "If state was renamed or reshaped, add or correct its migration in `on upgrade:`."
         yield "If the execution shows a bug of the old version, no proof can exist."
     else:
         yield f"After a change, or with a larger --timeout: accordant verify {upgrade.arguments}"
