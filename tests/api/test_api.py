@@ -153,6 +153,19 @@ def test_build_load_and_simulate():
     renders(result)
 
 
+def test_a_time_limit_during_shrinking_keeps_the_violation(monkeypatch):
+    from accordant.deadline import OutOfTime
+
+    def too_slow(*arguments):
+        raise OutOfTime
+
+    built = accordant.build("forgetful.accord", unproved=True)
+    monkeypatch.setattr("accordant.pipeline.simulate.reproduce", too_slow)
+    result = accordant.simulate(built, jobs=1)
+    assert (result.status, result.schedule) == ("violation", None)
+    renders(result)
+
+
 def test_a_violation_is_saved_only_on_request(work):
     with pytest.raises(accordant.SpecError, match="not proved"):
         accordant.build("forgetful.accord")

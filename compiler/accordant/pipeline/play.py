@@ -6,6 +6,7 @@ import shlex
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -17,6 +18,7 @@ from accordant_runtime.schedule import Schedule
 from accordant_runtime.step import Start
 
 from accordant.conformance.coverage import Coverage, handlers, unfired
+from accordant.deadline import OutOfTime, limited
 from accordant.describe import common
 from accordant.describe.simulate import encoded, listing, retry
 from accordant.describe.simulate import found as violation_of
@@ -149,11 +151,12 @@ class ModelBasedTest:
                 report.unchecked, report.plan = self._unchecked(), plan
             if report.failure is not None:
                 advance = partial(self._call.advance, 0, None, "shrinking the failure")
-                short = shrunk(self._monitor, report.failure, advance)
-                if short is not None and short.violation is not None:
-                    report.failure, report.shrunk = short, True
-                elif not report.failure.undecided:
-                    report.flaky = True
+                with suppress(OutOfTime):  # the failure counts, even if it is not shrunk
+                    short = limited(None, partial(shrunk, self._monitor, report.failure, advance))
+                    if short is not None and short.violation is not None:
+                        report.failure, report.shrunk = short, True
+                    elif not report.failure.undecided:
+                        report.flaky = True
                 self._save(report.failure.schedule, save)
         return self._result()
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -19,7 +20,7 @@ from accordant_runtime.simulation.mixed import mixture_of
 
 from accordant.conformance import CheckingError
 from accordant.conformance.coverage import unfired
-from accordant.deadline import limited
+from accordant.deadline import OutOfTime, limited, time_left
 from accordant.describe.common import header
 from accordant.describe.simulate import run_again, simulation
 from accordant.document import runs
@@ -168,9 +169,11 @@ def _broken(
     if found is None:
         reproduced = None if model is None else missed(module, model, plan, result)
         return None if reproduced is None else Failure(None, reproduced.violation, reproduced)
-    reproduced = reproduce(plan, found.seed)
-    if reproduced is not None and model is not None:
-        reproduced = shortened(module, model, plan, reproduced)
+    reproduced = None
+    with suppress(OutOfTime):  # the violation counts, even without a short schedule
+        reproduced = limited(None, partial(reproduce, plan, found.seed))
+        if reproduced is not None and model is not None and time_left() > 0:
+            reproduced = limited(None, partial(shortened, module, model, plan, reproduced))
     return Failure(found.seed, found.violation, reproduced)
 
 
