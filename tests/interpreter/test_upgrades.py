@@ -58,3 +58,45 @@ def test_a_counterexample_that_the_migration_prevents_is_contradicted():
     assert replay_upgrade(machine("rolling", old, RENAMED), both, execution).status == "confirmed"
     answer = replay_upgrade(machine("rolling", old, MIGRATED), both, execution)
     assert answer.status == "contradicted"
+
+
+RELAY = """\
+protocol Relay
+request Go
+message M(v: bool)
+role A:
+    on request Go: broadcast M(false) to B
+role B:
+    durable strict: bool = true
+    durable bad: bool
+    on M(v): bad := v
+safety s: forall b: B: not b.bad
+"""
+FAULTY = edited(RELAY, "role A", "byzantine at most 1 of A\nrole A", ":= v", ":= v and not strict")
+MONOTONE = edited(
+    RELAY, "not b.bad", "old(b.strict) implies b.strict", "bad := v", "strict := not v"
+)
+HIDDEN = "M(false)", "M(true)", "    on M", "    on upgrade: bad := false\n    on M"
+REFUTED = {
+    "a faulty node sends while it is stopped": (
+        *("stop", FAULTY),
+        edited(FAULTY, "    on M", "    on upgrade: strict := false\n    on M"),
+    ),
+    "a renamed claim fails on stored values": (
+        *("rolling", RELAY),
+        edited(RELAY, *HIDDEN, ":= v", ":= false", "safety s", "safety t"),
+    ),
+    "a step property fails on stored values": (
+        *("rolling", MONOTONE),
+        edited(MONOTONE, *HIDDEN, "bad := false", "strict := true", "not v", "true"),
+    ),
+}
+
+
+@pytest.mark.parametrize("case", REFUTED)
+def test_a_true_counterexample_is_not_contradicted(case):
+    mode, *texts = REFUTED[case]
+    both = composed(mode, *texts)
+    execution = Search(both.model).find_violation(None, 600)
+    answer = replay_upgrade(machine(mode, *texts), both, execution)
+    assert answer.status == ("confirmed" if mode == "stop" else "undecided")

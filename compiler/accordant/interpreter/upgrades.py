@@ -160,7 +160,7 @@ class Upgrade(Machine):
         machine, view = self._version(state, step.node)
         if step.old != (machine is self.old):
             raise Impossible("the node does not run that version")
-        if self.mode == "stop" and step.old != (stop is None):
+        if self.mode == "stop" and step.old != (stop is None) and step.kind != "forge":
             raise Impossible("the node is stopped")
         if stop is not None and step.kind == "message" and step.name:
             row, sent = (

@@ -202,6 +202,7 @@ def _replay(reader: Reader, name: str | None, truncated: bool) -> Replayed:
                 s for end in states for s in (_path(end)[1:] if claim.about == "step" else [end])
             ]
             if all(map(claim.holds, ends)):
+                reader.require_complete(claim)
                 return contradicted("the claim holds at its end")
     return Replayed("confirmed")
 

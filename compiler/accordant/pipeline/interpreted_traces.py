@@ -10,7 +10,7 @@ from typing import cast
 
 from accordant import verdict
 from accordant.finite.integers import OTHER, lookup
-from accordant.interpreter.machine import Machine, Step
+from accordant.interpreter.machine import Claim, Machine, Step
 from accordant.interpreter.proposals import constant_type
 from accordant.interpreter.spec import Spec
 from accordant.interpreter.state import SHARED, Instance
@@ -80,6 +80,9 @@ class Reader:
             for clock in clocks.clocks
             for (node,), units in self.trace.states[index].functions[clock].items()
         }
+
+    def require_complete(self, claim: Claim) -> None:
+        """Raise `Undecided` if the model asks more of a claim than the interpreter evaluates."""
 
     # --- values ------------------------------------------------------------------------
 

@@ -7,14 +7,16 @@ from dataclasses import replace
 
 from accordant import verdict
 from accordant.interpreter.conversion import Unconvertible, convert
-from accordant.interpreter.machine import Step
+from accordant.interpreter.machine import Claim, Step
 from accordant.interpreter.state import Instance
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Type, Undecided, Value
 from accordant.pipeline.interpreted_traces import Reader
 from accordant.typecheck import checked, types
 from accordant.upgrade import Composed
+from accordant.upgrade.claims import claims_of
 from accordant.upgrade.gates import symbol_of
+from accordant.upgrade.handlers import canonical
 
 _KINDS = {"message": "message", "forge": "message", "request": "request", "timeout": "timer"}
 
@@ -29,6 +31,19 @@ class UpgradeReader(Reader):
     def instance(self, truncated: bool) -> Instance:
         """Return the instance, with the nodes that start in the new version."""
         return replace(super().instance(truncated), born=self._upgraded(0))
+
+    def require_complete(self, claim: Claim) -> None:
+        """A claim of both versions must also hold of the values that old nodes store.
+
+        The interpreter evaluates that only for a state property that keeps its name.
+        """
+        olds, news = (claims_of(one.compiled.protocol) for one in self._composed.versions)
+        forms = [canonical(one) for one in news if one.name == claim.name]
+        by_name = any(one.name == claim.name for one in olds)
+        shared = by_name or any(canonical(one) in forms for one in olds)
+        rolls = self._composed.steps[0].mode != "stop"
+        if rolls and shared and claim.kind == "safety" and (claim.about == "step" or not by_name):
+            raise Undecided("it may be violated by the values that old nodes store")
 
     def _upgraded(self, index: int) -> frozenset[int]:
         relations, flag = self.trace.states[index].relations, self._composed.steps[0].flag
