@@ -15,11 +15,13 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from types import TracebackType
 from typing import IO, Any, Final, Self
 
 from accordant_common import PACKAGES
+
+_DIE_WITH_PARENT: Final = 1  # PR_SET_PDEATHSIG
 
 _START: Final = """\
 import sys
@@ -52,6 +54,15 @@ def pipe_for_answers() -> IO[bytes]:
     answers = os.fdopen(os.dup(sys.stdout.fileno()), "wb")
     os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
     return answers
+
+
+def die_with_parent() -> None:
+    """Have the system kill this process when its parent has gone, even while it is stopped."""
+    if sys.platform == "linux":
+        import ctypes
+
+        with suppress(OSError, AttributeError):
+            ctypes.CDLL(None).prctl(_DIE_WITH_PARENT, signal.SIGKILL)
 
 
 @contextmanager

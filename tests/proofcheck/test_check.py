@@ -1,5 +1,8 @@
 """The proof checker confirms what is true, and nothing else, whatever a certificate says."""
 
+import os
+import subprocess
+import sys
 import time
 from contextlib import closing
 from functools import reduce
@@ -263,3 +266,27 @@ def test_cvc5_is_ended_at_the_time_limit_and_answers_the_next_script():
     with closing(Cvc5()) as solver:
         assert solver.run(endless, {"enum-inst": "true"}, 0.3) == ""
         assert solver.run("(set-logic ALL) (check-sat)", {}, 600).strip() == "sat"
+
+
+def test_an_error_of_cvc5_is_not_taken_for_a_hard_obligation():
+    with closing(Cvc5()) as solver, pytest.raises(RuntimeError, match="cvc5 failed"):
+        solver.run("(check-sat)", {"no such option": 1}, 600)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux ends a process with its parent")
+def test_cvc5_ends_with_a_worker_that_is_killed():
+    program = """if True:
+        import os, threading
+        from accordant.proofcheck.cvc5_process import Cvc5
+        solver = Cvc5()
+        solver.run("(set-logic ALL) (check-sat)", {}, 600)
+        print(solver._process.pid, flush=True)
+        threading.Timer(0.3, os._exit, [0]).start()
+        endless = "(declare-fun f (Int) Int) (assert (forall ((x Int)) (< (f x) (f (+ x 1)))))"
+        solver.run(f"(set-logic ALL) {endless} (check-sat)", {"enum-inst": "true"}, 60)
+    """
+    pid = int(subprocess.check_output([sys.executable, "-c", program]))
+    until = time.monotonic() + 20
+    while os.path.exists(f"/proc/{pid}/exe"):  # a zombie has none
+        assert time.monotonic() < until
+        time.sleep(0.05)

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Mapping
 from contextlib import suppress
 
-from accordant_common.processes import interrupts_later, pipe_for_answers, python
+from accordant_common.processes import die_with_parent, interrupts_later, pipe_for_answers, python
 
 
 class Cvc5:
@@ -34,12 +34,14 @@ class Cvc5:
         try:
             pickle.dump((script, options, seconds), questions)
             questions.flush()
-            printed: str = pickle.load(answers)
+            printed: str | RuntimeError = pickle.load(answers)
         except BaseException as error:
             self.close()  # a late answer must not be taken for that of the next script
             if not isinstance(error, EOFError | BrokenPipeError | pickle.UnpicklingError):
                 raise
             return ""
+        if isinstance(printed, RuntimeError):
+            raise printed
         return printed
 
     def close(self) -> None:
@@ -52,20 +54,29 @@ class Cvc5:
 
 def main() -> None:
     """Answer scripts until the input ends. A watchdog ends the process at a script's time limit."""
-    import cvc5
-
+    die_with_parent()  # a worker that is killed cannot end this process
     answers = pipe_for_answers()
     while True:
         script, options, seconds = pickle.load(sys.stdin.buffer)
         faulthandler.dump_traceback_later(seconds, exit=True)
-        solver = cvc5.Solver(cvc5.TermManager())
-        for option, value in {**options, "incremental": "false"}.items():
-            solver.setOption(option, str(value))
-        parser = cvc5.InputParser(solver)
-        parser.setStringInput(cvc5.InputLanguage.SMT_LIB_2_6, script, "obligation")
-        printed = ""
-        while not (command := parser.nextCommand()).isNull():
-            printed += command.invoke(solver, parser.getSymbolManager())
+        try:
+            answer = pickle.dumps(_printed(script, options))
+        except Exception as error:  # such as a broken installation
+            answer = pickle.dumps(RuntimeError(f"cvc5 failed: {error!r}"))
         faulthandler.cancel_dump_traceback_later()
-        pickle.dump(printed, answers)
+        answers.write(answer)
         answers.flush()
+
+
+def _printed(script: str, options: Mapping[str, object]) -> str:
+    import cvc5
+
+    solver = cvc5.Solver(cvc5.TermManager())
+    for option, value in {**options, "incremental": "false"}.items():
+        solver.setOption(option, str(value))
+    parser = cvc5.InputParser(solver)
+    parser.setStringInput(cvc5.InputLanguage.SMT_LIB_2_6, script, "obligation")
+    printed = ""
+    while not (command := parser.nextCommand()).isNull():
+        printed += command.invoke(solver, parser.getSymbolManager())
+    return printed

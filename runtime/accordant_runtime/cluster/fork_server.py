@@ -20,6 +20,7 @@ from importlib import import_module
 from typing import Final
 
 import msgspec
+from accordant_common.processes import die_with_parent
 
 from accordant_runtime.cluster import node_main
 from accordant_runtime.cluster.launch import FORK_DESCRIPTORS, ForkRequest, Launch
@@ -33,7 +34,7 @@ def main() -> int:
 
     This returns in each node as well, with its exit code.
     """
-    node_main.die_with_parent()
+    die_with_parent()
     control = socket.socket(fileno=int(sys.argv[1]))
     for module in sys.argv[2:]:
         with suppress(ImportError):  # a node that needs it reports a better error

@@ -17,6 +17,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, cast
 
+from accordant_common.processes import die_with_parent
+
 from accordant_runtime.cluster.disk import FragileDisk, Room
 from accordant_runtime.cluster.launch import (
     LONGEST_LINE,
@@ -59,7 +61,6 @@ from accordant_runtime.storage.store import SqliteStore
 from accordant_runtime.versions import upgrade_from
 
 REFUSED: Final = 2
-_DIE_WITH_PARENT: Final = 1  # PR_SET_PDEATHSIG
 
 
 class Clock:
@@ -292,15 +293,6 @@ class Child:
 
 async def _wait(event: asyncio.Event) -> None:
     await event.wait()
-
-
-def die_with_parent() -> None:
-    """Have the system kill this process when its parent has gone, even while it is stopped."""
-    if sys.platform == "linux":
-        import ctypes
-
-        with suppress(OSError, AttributeError):
-            ctypes.CDLL(None).prctl(_DIE_WITH_PARENT, signal.SIGKILL)
 
 
 def _say(text: str) -> None:
