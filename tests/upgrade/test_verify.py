@@ -283,3 +283,26 @@ safety positive: Server.total >= 0
         ("safety", "invariant validated: forall x: int: sent Add(x) implies x > 0\nsafety"),
     )
     assert check(old, new, mode="stop").claim("stop").status == "refuted"
+
+
+def test_a_stop_loses_a_message_that_only_the_new_version_sends_reliably() -> None:
+    old = """\
+protocol Flag
+request Go
+message M(v: bool)
+role N:
+    durable bad: bool
+    on request Go: send M(false) to self
+    on M(v): bad := v
+safety s: forall n: N: not n.bad
+invariant i: not sent M(true)
+"""
+    new = edited(
+        old,
+        ("v: bool)", "v: bool) reliable"),
+        ("send M(false)", "send M(true)"),
+        (":= v", ":= not v"),
+        ("sent M(true)", "sent M(false)"),
+    )
+    result = check(old, new, mode="stop", search=2, infer_time=0.5)
+    assert result.claim("stop").status == "unknown"  # the proof still delivers the old copies

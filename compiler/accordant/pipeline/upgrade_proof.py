@@ -94,6 +94,12 @@ class _Proof:
             for action in model.actions
             if isinstance(action.trigger, Requested) and action.trigger.request in requests
         }
+        self._newly_reliable = {link.message for link in model.links} - {
+            old.name("message", message.name)
+            for old in composed.versions[:-1]
+            for message in old.compiled.protocol.messages
+            if message.reliable
+        }
         self._facts: list[Lemma] = []
         self._added = "".join(_version_order(composed))
         self._notes: list[str] = []
@@ -132,7 +138,10 @@ class _Proof:
 
     def _model_checked(self, claim: Linearizability, rest: Attempt) -> Attempt:
         """Add a claim of linearizability to the verdict on the `rest`."""
-        options, model = self._options, exact(self._composed.model, self._stops)
+        options, model = (
+            self._options,
+            exact(self._composed.model, self._stops, self._newly_reliable),
+        )
         self._progress(0, 1, f"checking linearizability of {claim.name}")
         seconds = min(_OBJECT_SHARE * options.search_seconds, time_left())
         found = linearizability.decide(
@@ -170,7 +179,7 @@ class _Proof:
             with suppress(SpecError):
                 if not self._filter(composed.lemmas, lost, known).failed:
                     return self._proved(_with(known))
-        real = exact(_only(composed.model, self._required), self._stops)
+        real = exact(_only(composed.model, self._required), self._stops, self._newly_reliable)
         if (found := self._glance(real)) is not None:
             return self._refuted(confirmed(real, found))
         starts: dict[_Lost, Filtered] = {}

@@ -76,14 +76,17 @@ def forgetting(model: Model, stops: Set[str], histories: Set[Symbol]) -> Model:
     return replace(model, actions=tuple(actions))
 
 
-def exact(model: Model, stops: Set[str]) -> Model:
+def exact(model: Model, stops: Set[str], added: Set[str] = frozenset()) -> Model:
     """Return the model that delivers nothing from before a stop on lossy links.
 
-    A history that has to stay gets a twin, which receipts read and the stop empties.
+    A history that has to stay gets a twin, which receipts read and the stop empties. The `added`
+    messages are reliable only in the last version, so a stop loses them too.
     """
     if not stops:
         return model
-    kept = lossy(model) & observed(model)
+    links = tuple(link for link in model.links if link.order != "any" or link.message not in added)
+    lost = lossy(replace(model, links=links))
+    kept = lost & observed(model)
     twins = {
         s: replace(s, name=f"in flight {s.name}", kind="other") for s in model.symbols if s in kept
     }
@@ -112,4 +115,4 @@ def exact(model: Model, stops: Set[str]) -> Model:
         initial=with_twins(model.initial),
         actions=tuple(map(receiving, model.actions)),
     )
-    return forgetting(doubled, stops, (lossy(model) - kept) | {*twins.values()})
+    return forgetting(doubled, stops, (lost - kept) | {*twins.values()})
