@@ -155,7 +155,7 @@ def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
 
     from accordant.testing.torture import TortureOptions
 
-    faults = FAULTS
+    faults: tuple[str, ...] = FAULTS
     if options.faults is not None:
         faults = tuple(fault_named(name.strip()) for name in options.faults.split(","))
         unknown = [name for name in faults if name not in FAULTS]

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from accordant.check.python_hints import SIZE_WORDS
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck import checked, clocks, lists, operations
 from accordant.typecheck.context import Context
 from accordant.typecheck.error_type import ERROR, broken, failure
 from accordant.typecheck.mode import Mode
+from accordant.typecheck.python_hints import SIZE_WORDS
 from accordant.typecheck.suggestions import listing, suggest
 from accordant.typecheck.types import (
     ListType,

@@ -14,7 +14,6 @@ from typing import Final, TypeAlias
 
 from msgspec.structs import replace
 
-from accordant.check.python_hints import SIZE_WORDS
 from accordant.diagnostics import Code
 from accordant.syntax import tree
 from accordant.typecheck import (
@@ -33,6 +32,7 @@ from accordant.typecheck import (
 from accordant.typecheck.context import Context
 from accordant.typecheck.error_type import broken, failure
 from accordant.typecheck.mode import Mode
+from accordant.typecheck.python_hints import SIZE_WORDS
 from accordant.typecheck.suggestions import listing, suggest
 from accordant.typecheck.types import INT, ListType, MapType, QuorumType, SetType, Type
 
