@@ -45,6 +45,9 @@ safety s: forall a, b: C: a.now < a.until and b.now < b.until implies a = b
 HOLDS = {
     "fifo": LINK.format("fifo"),
     "lease": LEASE.format(97),
+    "rounded argument": "clocks drift 0\nfunction odd(t: int): int = 2 * t % 2\n"
+    + TWO
+    + "    on request Go: pass\nsafety s: forall a, b: N: odd(a.now) + odd(b.now) <= 0",
     "undefined": ONE + "    xs: list int\n    on request Go(x): xs += x\n"
     "safety s: forall i: int: N.xs[i] != 0 implies 0 <= i < len(N.xs)",
     "counter": "counter I\n" + ONE + "    i: I\n    on request Go(x): i := i - 1\n"

@@ -85,17 +85,21 @@ def _routine(
     result = spec.type(written) if written else ANY if is_function else BOOL
     exact = is_function and scope.clocks is not None
     fields = spec.record("", routine.parameters)
+    names = dict(zip(fields.labels, fields.parts, strict=True))
+    if exact:  # the body can use a parameter both where clocks are exact and where they are rounded
+        names |= {f"exact {label}": type_ for label, type_ in names.items()}
     key = (id(routine), scope.formula, exact)
     if key not in spec.compiled:
-        names = dict(zip(fields.labels, fields.parts, strict=True))
         inner = Scope(spec, role, scope.formula, names, clocks=[] if exact else None)
         spec.compiled[key] = meaning(routine.body, inner, result).run, inner
     body, inner = spec.compiled[key]
     scope.uses.update(inner.uses, () if is_function else ("formula",))
     if exact and scope.clocks is not None:
         scope.clocks.extend(None for _ in inner.clocks)
-    given = scope.arguments(routine.parameters, call.arguments, "exact" if exact else "call")
-    arguments = [(label, code.run) for label, code in zip(fields.labels, given, strict=True)]
+    given = scope.arguments(routine.parameters, call.arguments)
+    if exact:
+        given += scope.arguments(routine.parameters, call.arguments, "exact")
+    arguments = [(label, code.run) for label, code in zip(names, given, strict=True)]
 
     def run(frame: Frame) -> Value:
         frame.state.instance.meter.spend(1)

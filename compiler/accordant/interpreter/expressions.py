@@ -106,6 +106,8 @@ def _map(node: tree.MapExpression, scope: Scope, expected: Type) -> Code:
 @meaning.register
 def _name(node: tree.NameExpression, scope: Scope, expected: Type) -> Code:
     name, spec = node.name.text, scope.spec
+    if scope.clocks is not None and f"exact {name}" in scope.names:
+        name = f"exact {name}"
     if name in scope.names:
         return Code(scope.names[name], lambda f: local(f, name))
     if name == "_":
