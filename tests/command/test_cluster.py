@@ -325,6 +325,15 @@ def test_torture_tells_what_came_of_it(tmp_path: Path) -> None:
     assert (wrong.code, "there is no `rain`" in wrong.err) == (2, True)
 
 
+@pytest.mark.ci
+@pytest.mark.parametrize("limit", ["0.001", "4"])
+def test_a_torture_that_the_time_limit_shortens_is_unknown(tmp_path: Path, limit: str) -> None:
+    options = ("--seconds", "600", "--timeout", limit, "--faults", "pause", "--data", tmp_path)
+    result = run("torture", ROOT / "generated" / "raft.py", *options, "--no-trace", "--json")
+    report = json.loads(result.out)
+    assert (result.code, report["status"], report["timed_out"]) == (3, "unknown", True)
+
+
 def test_torture_refuses_what_an_earlier_run_has_written(tmp_path: Path) -> None:
     """Whether or not that has recorded its steps: its keys would seem to come from nowhere."""
     (tmp_path / "cluster.toml").touch()

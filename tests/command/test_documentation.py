@@ -34,10 +34,9 @@ def test_every_option_is_documented_and_nothing_else() -> None:
         assert (f"<!-- options: {name} -->" in sections[name]) == bool(options(parser)), name
 
 
-@pytest.mark.parametrize("command", ["infer", "explore", "torture"])
+@pytest.mark.parametrize("command", ["infer", "explore"])
 def test_the_former_flag_for_the_time_limit_is_an_alias(command: str) -> None:
-    former = "--check-seconds" if command == "torture" else "--time"
-    old, new = (command_line().parse_args([command, "x", f, "7"]) for f in (former, "--timeout"))
+    old, new = (command_line().parse_args([command, "x", f, "7"]) for f in ("--time", "--timeout"))
     assert vars(old) | {"run": None} == vars(new) | {"run": None}
     assert 7 in vars(new).values()
 

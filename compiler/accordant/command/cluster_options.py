@@ -301,11 +301,10 @@ def add_torture(
     )
     parser.flag("--no-trace", "skip trace recording and trace validation")
     parser.add_argument(
-        "--timeout",
-        "--check-seconds",
-        type=seconds,
-        metavar="SECONDS",
-        help=f"{TIME_LIMIT} (default: none)",
+        "--check-seconds", type=seconds, metavar="S", help="time limit for trace validation alone"
+    )
+    parser.add_argument(
+        "--timeout", type=seconds, metavar="SECONDS", help=f"{TIME_LIMIT} (default: none)"
     )
     parser.reports(html=True)
     parser.set_defaults(run=run)

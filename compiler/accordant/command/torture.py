@@ -11,6 +11,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
 from importlib.util import find_spec
+from math import inf
 from pathlib import Path
 from tempfile import mkdtemp
 from typing import TYPE_CHECKING, Any
@@ -64,6 +65,7 @@ def run(options: argparse.Namespace) -> int:
 
 def _run(options: argparse.Namespace, page: PageFile) -> int:
     check_text(options)
+    end = time.monotonic() + (options.timeout or inf)
     if find_spec("redis") is None:
         raise UsageError("torture needs the Redis client: pip install redis")
     module, compiled = _module_and_spec(options)
@@ -86,7 +88,9 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
                 raise UsageError(
                     f"{directory / name} would be overwritten; choose another directory"
                 )
-        result = _torture(options, plan, directory, _is_random(module, options))
+        limited = replace(plan, seconds=max(0, min(plan.seconds, end - time.monotonic())))
+        result = _torture(options, limited, directory, _is_random(module, options))
+        result.timed_out = limited.seconds < plan.seconds
         described = partial(
             torture_of, result, options.module, module.PROTOCOL, plan.seed, directory
         )
@@ -100,7 +104,7 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
                 checked, compiled = for_traces(
                     files, newer, load(options.upgrade), old, properties=result.random
                 )
-            check, execution = _check_trace(result, checked, compiled, directory, options)
+            check, execution = _check_trace(result, checked, compiled, directory, options, end)
     except ClusterFailure as error:
         raise UsageError(str(error)) from None
     except (TraceError, CheckingError) as error:
@@ -232,18 +236,23 @@ def _log(directory: Path) -> Any:
 
 
 def _check_trace(
-    result: Result, module: Module, compiled: Compiled, directory: Path, options: argparse.Namespace
+    result: Result,
+    module: Module,
+    compiled: Compiled,
+    directory: Path,
+    options: argparse.Namespace,
+    end: float,
 ) -> tuple[TraceCheck | None, Execution | None]:
     """Validate the nodes' traces. Return the verdict, and some steps if they are for a page."""
     from accordant.testing.torture import judge_trace
 
     began = time.monotonic()
+    end = min(end, began + (options.check_seconds or inf))
     with progress("steps", enabled=not options.json) as advance:
 
         def continues(steps: int, total: int) -> bool:
             advance(steps, total, "steps")
-            limit = options.timeout
-            return limit is None or time.monotonic() - began < limit
+            return time.monotonic() < end
 
         def judge(witness: Witness | None) -> None:
             judge_trace(result, module, compiled.model, directory, continues, witness)

@@ -26,6 +26,7 @@ def torture(
         **header(path, protocol, _STATUSES[result.outcome]),
         outcome=result.outcome,
         seconds=result.seconds,
+        timed_out=result.timed_out,
         seed=seed,
         nodes=result.nodes,
         workload="random" if result.random else "kv",

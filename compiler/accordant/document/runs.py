@@ -304,7 +304,8 @@ class Torture(Document, frozen=True, kw_only=True, tag="torture"):
     """The result of `torture`. `outcome` is the status as `right`, `wrong` or `unknown`.
 
     `lost` has what was found in place of acknowledged writes, and `stuck` why the cluster did not
-    recover. `history` and `trace` are verdicts in words, and `picture` is a file.
+    recover. `history` and `trace` are verdicts in words, and `picture` is a file. `timed_out` is
+    whether the time limit shortened the load.
     """
 
     outcome: str
@@ -327,3 +328,4 @@ class Torture(Document, frozen=True, kw_only=True, tag="torture"):
     steps: int | None
     trace_check: TraceCheck | None
     directory: str
+    timed_out: bool = False

@@ -96,6 +96,7 @@ class Result:
     `trace` is None if there was no model to check it against, `stuck` what kept the cluster from
     answering in the end, `deaths` the accounts of nodes that died by themselves. A run with
     `random` requests has no writes and no history. `nodes` is the size of the cluster.
+    `timed_out` is whether the time limit shortened the load.
     """
 
     seconds: float = 0.0
@@ -113,6 +114,7 @@ class Result:
     picture: Path | None = None
     random: bool = False
     nodes: int = 0
+    timed_out: bool = False
 
     @property
     def outcome(self) -> Outcome:
@@ -125,6 +127,8 @@ class Result:
             or isinstance(self.trace, Deviates)
         ):
             return "wrong"
+        if self.timed_out:
+            return "unknown"
         if self.random:
             validated = isinstance(self.trace, Conforms) and self.trace.steps > 0
             return "right" if validated else "unknown"

@@ -8,10 +8,13 @@ from accordant.document.runs import Torture
 from accordant.report.ci.outcome import Outcome
 from accordant.report.ci.runs import of_trace
 from accordant.report.text.plurals import plural
+from accordant.report.text.torture import TIMED_OUT
 
 
 def of_torture(run: Torture) -> Iterator[Outcome]:
     """Yield an outcome for each verdict: on answers, writes, nodes, the history and the steps."""
+    if run.timed_out:
+        yield Outcome(run.file, "duration", "the load runs as long as asked", "unknown", TIMED_OUT)
     about = run.file, "answers", "the cluster answers again"
     if run.stuck is None:
         yield Outcome(*about, "passed", "the cluster responded after the faults ended")

@@ -8,7 +8,7 @@ from pathlib import Path
 from accordant.document.runs import Torture
 from accordant.report.html.document import Claim, Part, Picture, tone_of
 from accordant.report.text.plurals import plural
-from accordant.report.text.torture import faults
+from accordant.report.text.torture import TIMED_OUT, faults
 
 
 def torture_part(run: Torture) -> Part:
@@ -42,6 +42,8 @@ def _claim(name: str, holds: bool | None, *remarks: str) -> Claim:
 
 def _claims(run: Torture) -> Iterator[Claim]:
     store = run.workload == "kv"
+    if run.timed_out:
+        yield _claim("The load runs as long as asked", None, TIMED_OUT)
     name = "No acknowledged write is lost" if store else "The cluster recovers from the faults"
     if run.stuck is not None:
         yield Claim("Verdicts", name, "bad", "stuck", (run.stuck,))

@@ -7,11 +7,14 @@ from collections.abc import Iterator
 from accordant.document.runs import Torture
 
 _SHOWN = 5
+TIMED_OUT = "the time limit shortened the load; raise --timeout or lower --seconds"
 
 
 def torture_lines(run: Torture) -> Iterator[str]:
     """Yield what the clients and the nodes have seen."""
     yield f"torture: {run.seconds:g} s, seed {run.seed}, {run.nodes} nodes"
+    if run.timed_out:
+        yield f"  unknown     {TIMED_OUT}"
     yield f"  faults      {faults(run)}"
     yield f"  operations  {run.operations:,}, {run.unanswered:,} of them without an answer"
     if run.stuck is not None:
