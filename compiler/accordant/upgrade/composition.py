@@ -38,9 +38,9 @@ from accordant.lower.protocol import lower
 from accordant.model.system import Model, Requested
 from accordant.model.validate import validate
 from accordant.syntax import parse, tree
-from accordant.typecheck import checked
+from accordant.typecheck import checked, terms
 from accordant.typecheck.finiteness import check_finiteness, uses_integers
-from accordant.upgrade import terms, texts
+from accordant.upgrade import texts
 from accordant.upgrade.extension import top_level_names
 from accordant.upgrade.gates import gated
 from accordant.upgrade.joining import Joined, Joining

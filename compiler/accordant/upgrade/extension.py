@@ -13,10 +13,9 @@ from itertools import count
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, types
+from accordant.typecheck import checked, terms, types
 from accordant.typecheck.checked import Expression
 from accordant.typecheck.types import Type
-from accordant.upgrade import terms
 from accordant.upgrade.result import incompatible
 
 

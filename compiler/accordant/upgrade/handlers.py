@@ -8,8 +8,7 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
-from accordant.typecheck import checked, walk
-from accordant.upgrade import terms
+from accordant.typecheck import checked, terms, walk
 from accordant.upgrade.pairing import Place
 from accordant.upgrade.translation import owner_of, signature_of
 

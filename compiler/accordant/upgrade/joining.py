@@ -13,10 +13,10 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostic, SpecError
 from accordant.emit.effects import durability
-from accordant.typecheck import checked, types
+from accordant.typecheck import checked, terms, types
 from accordant.typecheck.checked import Expression
 from accordant.typecheck.finiteness import uses_integers
-from accordant.upgrade import handlers, lemmas, terms, texts
+from accordant.upgrade import handlers, lemmas, texts
 from accordant.upgrade.claims import Continuity
 from accordant.upgrade.conflicts import conflicts, is_given_up
 from accordant.upgrade.extension import events_of, named_types

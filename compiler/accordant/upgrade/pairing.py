@@ -11,8 +11,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics
 from accordant.emit.effects import durability
-from accordant.typecheck import checked, types
-from accordant.upgrade import terms
+from accordant.typecheck import checked, terms, types
 from accordant.upgrade.extension import Extension, field_default, top_level_names
 from accordant.upgrade.result import Incompatible, incompatible
 from accordant.upgrade.translation import Translation, owner_of

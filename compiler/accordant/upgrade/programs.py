@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, types
+from accordant.typecheck import checked, terms, types
 from accordant.typecheck.checked import Expression, Statement
-from accordant.upgrade import terms, texts
+from accordant.upgrade import texts
 from accordant.upgrade.pairing import Pair, Pairing, Place, is_stored, variables_of
 from accordant.upgrade.result import Direction, Move, incompatible
 from accordant.upgrade.texts import Block, Spec

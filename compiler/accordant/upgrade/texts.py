@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from accordant.diagnostics import Code, Diagnostics, Source, Span
 from accordant.frontend import Compiled
 from accordant.syntax import parse, tree
-from accordant.typecheck import checked, types, walk
+from accordant.typecheck import checked, terms, types, walk
 from accordant.typecheck.bindings import Scope
 from accordant.typecheck.error_type import ERROR
 from accordant.typecheck.expressions import Expressions
@@ -23,7 +23,6 @@ from accordant.typecheck.mode import Mode
 from accordant.typecheck.neighbours import check_handler_counting
 from accordant.typecheck.protocol import vocabulary
 from accordant.typecheck.statements import Statements
-from accordant.upgrade import terms
 from accordant.upgrade.extension import named_types
 from accordant.upgrade.pairing import Place, is_stored, state_variable
 from accordant.upgrade.translation import OTHER, owner_of
