@@ -6,119 +6,31 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, TypeVar, assert_never, cast, get_args
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from accordant.typecheck import checked
 
 _T = TypeVar("_T")
-_CODE: Final = frozenset(
-    {*get_args(checked.Statement), *get_args(checked.Expression), checked.Branch, checked.Range}
-)
+_EXPRESSIONS: Final = frozenset(get_args(checked.Expression))
+_CODE: Final = _EXPRESSIONS | {*get_args(checked.Statement), checked.Branch, checked.Range}
 
 
-def parts(node: checked.Expression) -> tuple[checked.Expression, ...]:
-    """Return the expressions directly inside `node`, left to right.
+def parts(node: checked.Expression | checked.Statement) -> tuple[checked.Expression, ...]:
+    """Return the expressions directly inside `node`, in the order of its fields.
 
-    No pattern here captures them: for each that does mypy compares all kinds of expressions.
+    The domains of its ranges count, and so do the conditions of all arms of an `if`. The statements
+    inside a statement do not, nor do the bodies of the declarations that a node refers to.
     """
-    match node:
-        case (
-            checked.Local()
-            | checked.SelfNode()
-            | checked.SingleNode()
-            | checked.BoolValue()
-            | checked.EnumValue()
-            | checked.Zero()
-            | checked.NoneValue()
-            | checked.IntValue()
-            | checked.IntName()
-            | checked.Every()
-            | checked.EmptyMap()
-        ):
-            return ()
-        case checked.Read():
-            return () if node.node is None else (node.node,)
-        case checked.SomeValue():
-            return (node.content,)
-        case checked.TupleValue() | checked.RecordValue() | checked.UnionValue():
-            return node.parts
-        case checked.SetValue() | checked.ListValue():
-            return node.elements
-        case checked.Changed():
-            return (node.set, node.value)
-        case checked.Comprehension():
-            return (node.condition,)
-        case checked.FieldOf() | checked.OwnerOf() | checked.Neighbour():
-            return (node.subject,)
-        case checked.Lookup():
-            return (node.map, node.key)
-        case checked.Not():
-            return (node.operand,)
-        case checked.Logical() | checked.Compare() | checked.Arithmetic() | checked.Extremum():
-            return (node.left, node.right)
-        case checked.Member():
-            return (node.element, node.set)
-        case checked.Includes():
-            return (node.set,) if node.base is None else (node.set, node.base)
-        case checked.QuorumOf():
-            return (node.quorum, node.base)
-        case checked.Size():
-            return (node.set,)
-        case checked.Conditional():
-            return (node.condition, node.then, node.otherwise)
-        case checked.Best():
-            return tuple(part for part in (node.set, node.key, node.default) if part is not None)
-        case checked.Sum() | checked.SetOf():
-            inner = (*(one.domain for one in node.ranges), node.condition, node.element)
-            return tuple(part for part in inner if part is not None)
-        case checked.InState() | checked.InPhase() | checked.IsFaulty() | checked.Now():
-            return (node.node,)
-        case checked.IsSome() | checked.Match() | checked.IsCase() | checked.Content():
-            return (node.subject,)
-        case checked.Quantified():
-            return (node.body,)
-        case checked.QuantifiedIn():
-            return (node.domain, node.body)
-        case checked.Sent():
-            return tuple(
-                part for part in (*node.arguments, node.sender, node.receiver) if part is not None
-            )
-        case checked.Recalled():
-            return node.events
-        case checked.Pending():
-            return (node.event,)
-        case checked.Ahead():
-            return (node.first, node.second)
-        case checked.PendingSum():
-            inner = (node.event, node.condition, node.element)
-            return tuple(part for part in inner if part is not None)
-        case checked.Deadline():
-            return (node.node, *node.arguments)
-        case checked.Operation():
-            return tuple(part for part in (*node.arguments, node.node) if part is not None)
-        case checked.CallDefinition() | checked.AskValue():
-            return node.arguments
-        case checked.Call():
-            return (*node.arguments, node.value)
-        case checked.Concat() | checked.IsPrefix():
-            return (node.left, node.right)
-        case checked.Length():
-            return (node.list,)
-        case checked.Element():
-            return (node.list, node.index)
-        case checked.Slice():
-            return tuple(part for part in (node.list, node.start, node.stop) if part is not None)
-        case checked.Interval():
-            return (node.start, node.stop)
-        case checked.ListOf() | checked.MapOf():
-            inner = (node.each.domain, node.condition, node.element)
-            return tuple(part for part in inner if part is not None)
-        case checked.Updated():
-            return (node.subject, node.key, node.value)
-        case checked.Survives():
-            return (node.crashes,)
-        case _:
-            assert_never(node)
+    found = []
+    for field in astuple(node):
+        for part in field if type(field) is tuple else (field,):
+            if type(part) is checked.Range and type(node) is not checked.Best:  # that has `set`
+                part = part.domain
+            elif type(part) is checked.Branch:
+                part = part.condition
+            if type(part) in _EXPRESSIONS:
+                found.append(part)
+    return tuple(found)
 
 
 def everything(node: checked.Expression) -> Iterator[checked.Expression]:
@@ -131,43 +43,8 @@ def everything(node: checked.Expression) -> Iterator[checked.Expression]:
 
 
 def own_expressions(statement: checked.Statement) -> tuple[checked.Expression, ...]:
-    """Return the expressions of a statement itself, not those of the statements inside it.
-
-    The conditions of all arms of an `if` count as its own.
-    """
-    match statement:
-        case checked.Assign():
-            return (*statement.keys, statement.value)
-        case checked.Clear():
-            return (statement.condition,)
-        case checked.If():
-            return tuple(branch.condition for branch in statement.branches)
-        case checked.Let():
-            return (statement.value,)
-        case checked.For():
-            return (statement.domain,)
-        case checked.Send():
-            return (*statement.arguments, statement.receiver)
-        case (
-            checked.Broadcast()
-            | checked.Emit()
-            | checked.Arm()
-            | checked.Disarm()
-            | checked.Perform()
-        ):
-            return statement.arguments
-        case checked.Become():
-            return ()
-        case checked.PickFrom(domain=domain, condition=condition):
-            return (domain,) if condition is None else (domain, condition)
-        case checked.PickAbove(bounds=bounds, owner=owner):
-            return bounds if owner is None else (*bounds, owner)
-        case checked.Require() | checked.Assert() | checked.Assume():
-            return (statement.condition,)
-        case checked.Linearize():
-            return (statement.operation,)
-        case _:
-            assert_never(statement)
+    """Return the expressions of a statement itself, not those of the statements inside it."""
+    return parts(statement)
 
 
 def inner_blocks(statement: checked.Statement) -> tuple[tuple[checked.Statement, ...], ...]:
