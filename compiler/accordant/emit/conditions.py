@@ -10,10 +10,11 @@ from __future__ import annotations
 from accordant.emit.expressions import Code
 from accordant.emit.frame import Frame
 from accordant.emit.precedence import Strength
-from accordant.emit.simplify import asks, conjuncts
+from accordant.emit.simplify import asks
 from accordant.emit.text import literal
 from accordant.emit.traits import is_simple
 from accordant.typecheck import checked
+from accordant.typecheck.walk import conjuncts
 
 
 class Conditions(Frame):

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from accordant.emit.simplify import Statements, asks, locals_in, variables_read, walk
 from accordant.typecheck import checked
 from accordant.typecheck.types import SetType
-from accordant.typecheck.walk import all_statements, rewritten
+from accordant.typecheck.walk import all_statements, lookups, rewritten
 
 _T = TypeVar("_T")
 
@@ -121,9 +121,7 @@ def _updates(assign: object) -> Statements:
     while isinstance(source, checked.Changed):
         updates.insert(0, replace(assign, operator=source.operator, value=source.value))
         source = source.set
-    keys: tuple[checked.Expression, ...] = ()
-    while isinstance(source, checked.Lookup):
-        keys, source = (source.key, *keys), source.map
+    source, keys = lookups(source)
     name = assign.variable.name
     if not isinstance(source, checked.Read) or (source.variable.name, keys) != (name, assign.keys):
         return ()

@@ -31,7 +31,7 @@ from accordant.typecheck.types import (
     UnionType,
     element_type,
 )
-from accordant.typecheck.walk import rewritten
+from accordant.typecheck.walk import lookups, rewritten
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,7 +119,7 @@ class Expressions:
             case checked.Read():
                 return node.variable.kind == "const"
             case checked.Lookup():
-                return not _is_stored(_root(node))
+                return not _is_stored(lookups(node)[0])
             case _:
                 return isinstance(node, _FIXED)
 
@@ -446,9 +446,8 @@ class Expressions:
 
     def lookup(self, node: checked.Lookup) -> Code:
         """Return a read of a map's entry; it makes no entry where there is none."""
-        root = _root(node)
+        root, given = lookups(node)
         if isinstance(root, checked.Read) and self.names.is_applied(root.variable):
-            given = _keys(node)
             key = self.texts(given) if len(given) == 1 else f"({self.texts(given)})"
             return Code(f"{self.cluster}.{self.names.shared(root.variable)}_of({key})")
         if not _is_stored(root):
@@ -456,7 +455,7 @@ class Expressions:
             rest = "" if absent == "None" else f", {absent}"
             return Code(f"{self.code(node.map).atom}.get({self.text(node.key)}{rest})")
         assert isinstance(root, checked.Read)
-        keys = [self.text(key) for key in _keys(node)]
+        keys = [self.text(key) for key in given]
         return self.stored(self.read(root.variable, keys, self.variable(root)), node.type)
 
     def read(self, variable: checked.Variable, keys: Sequence[str], text: str = "") -> str:
@@ -664,13 +663,3 @@ def ranges(node: Generator) -> tuple[checked.Range, ...]:
 
 def _is_stored(node: checked.Expression) -> bool:
     return isinstance(node, checked.Read) and node.node is not None
-
-
-def _keys(node: checked.Expression) -> list[checked.Expression]:
-    """Return the keys of a chain of lookups."""
-    return [*_keys(node.map), node.key] if isinstance(node, checked.Lookup) else []
-
-
-def _root(node: checked.Expression) -> checked.Expression:
-    """Return the map at which a chain of lookups starts."""
-    return _root(node.map) if isinstance(node, checked.Lookup) else node

@@ -135,13 +135,6 @@ def called(role: checked.Role) -> tuple[list[checked.Function], list[checked.Pro
     )
 
 
-def conjuncts(node: checked.Expression) -> tuple[checked.Expression, ...]:
-    """Return the parts of a condition between its outermost `and`s."""
-    if isinstance(node, checked.Logical) and node.operator == "and":
-        return conjuncts(node.left) + conjuncts(node.right)
-    return (node,)
-
-
 def variables_read(nodes: tuple[checked.Expression, ...]) -> frozenset[str]:
     """Return the names of the variables that expressions read."""
     return frozenset(

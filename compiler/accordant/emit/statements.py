@@ -20,7 +20,6 @@ from accordant.emit.sets import holds_sets, in_order
 from accordant.emit.simplify import (
     Statements,
     asks,
-    conjuncts,
     executable,
     expressions_in,
     locals_in,
@@ -40,7 +39,7 @@ from accordant.typecheck.types import (
     UnionType,
     components,
 )
-from accordant.typecheck.walk import all_statements, bindings
+from accordant.typecheck.walk import all_statements, bindings, conjuncts
 
 
 class Body(Conditions):

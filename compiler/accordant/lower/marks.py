@@ -20,7 +20,6 @@ from functools import reduce
 from itertools import combinations_with_replacement, count, product
 from typing import Any, Literal, TypeAlias, TypeVar, cast
 
-from msgspec import Struct
 from msgspec.structs import replace
 
 from accordant.typecheck import checked, types, walk
@@ -52,7 +51,7 @@ def as_ghost_code(node: _T, object_: checked.Role) -> _T:
         part = replace(part, variable=ghost_of(part.variable))
         return replace(part, node=None) if isinstance(part, checked.Read) else part
 
-    return _rewritten(node, rule)
+    return walk.mapped(node, rule)
 
 
 def with_marks(protocol: checked.Protocol) -> checked.Protocol:
@@ -69,23 +68,6 @@ def with_marks(protocol: checked.Protocol) -> checked.Protocol:
             ghosts = (*protocol.ghosts, *map(ghost_of, object_.variables))
             protocol = replace(as_ghost_code(protocol, object_), ghosts=ghosts)
     return protocol
-
-
-def _rewritten(root: _T, rule: Callable[[Any], Any]) -> _T:
-    """Apply a rule to each node of a tree, bottom up, also within definitions and functions."""
-    done: dict[int, Any] = {}
-
-    def visit(node: Any) -> Any:
-        if isinstance(node, tuple):
-            return tuple(map(visit, node))
-        if not isinstance(node, Struct) or type(node).__module__ != checked.__name__:
-            return node
-        if id(node) not in done:
-            parts = {name: visit(getattr(node, name)) for name in node.__struct_fields__}
-            done[id(node)] = rule(replace(node, **parts))
-        return done[id(node)]
-
-    return cast(_T, visit(root))
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,7 +133,7 @@ class Marks:
         if checked.Linearize in used:
             body = self._all(self._obligations())
             added.append(checked.Property("safety", claim.name, body, claim.doc, claim.span))
-        protocol = _rewritten(protocol, self._desugared)
+        protocol = walk.mapped(protocol, self._desugared)
         ghosts, properties = (*protocol.ghosts, *self.ghosts), (*protocol.properties, *added)
         # A set or map inside a row is a computed value, which needs the engines for integers.
         nested = any(types.has_collection(f.type) for t in self.tables.values() for f in t.fields)

@@ -9,7 +9,7 @@ from accordant.lower.storage import Storage
 from accordant.model.forms import Names
 from accordant.model.system import Axiom
 from accordant.model.term import ZERO, Apply, at_most
-from accordant.typecheck import checked
+from accordant.typecheck import checked, walk
 
 
 def parameter_axioms(storage: Storage, protocol: checked.Protocol) -> Iterator[Axiom]:
@@ -23,14 +23,9 @@ def parameter_axioms(storage: Storage, protocol: checked.Protocol) -> Iterator[A
         if name in symbols:
             formula = at_most(ZERO, Apply(symbols[name], ()))
             yield Axiom(f"{name}: not negative", formula, "parameter", span)
-        for number, part in enumerate(_conjuncts(parameter.assumption), 1):
+        assumed = () if parameter.assumption is None else walk.conjuncts(parameter.assumption)
+        for number, part in enumerate(assumed, 1):
             names = [node for node in checked.walk(part) if isinstance(node, checked.IntName)]
             if names and all(n.kind == "parameter" and n.name in symbols for n in names):
                 formula = Scope(storage, Names()).formula(part)
                 yield Axiom(f"{name}: assumption {number}", formula, "parameter", span)
-
-
-def _conjuncts(node: checked.Expression | None) -> list[checked.Expression]:
-    if isinstance(node, checked.Logical) and node.operator == "and":
-        return _conjuncts(node.left) + _conjuncts(node.right)
-    return [] if node is None else [node]

@@ -12,14 +12,8 @@ from typing import cast
 from accordant.diagnostics import Span
 from accordant.typecheck import checked
 from accordant.typecheck.types import (
-    ListType,
-    MapType,
-    OptionType,
-    RecordType,
-    SetType,
-    TupleType,
     Type,
-    UnionType,
+    components,
 )
 
 
@@ -41,21 +35,7 @@ def failure(span: Span) -> checked.Expression:
 
 def broken(type_: Type) -> bool:
     """Whether the error type occurs in `type_`."""
-    match type_:
-        case OptionType(content=content):
-            return broken(content)
-        case SetType(element=element) | ListType(element=element):
-            return broken(element)
-        case MapType(key=key, value=value):
-            return broken(key) or broken(value)
-        case TupleType(parts=parts):
-            return any(broken(part) for part in parts)
-        case RecordType(fields=fields):
-            return any(broken(field_type) for _, field_type in fields)
-        case UnionType(cases=cases):
-            return any(map(broken, cases))
-        case _:
-            return type_ == ERROR
+    return ERROR in components(type_)
 
 
 def agree(left: Type, right: Type) -> bool:

@@ -648,23 +648,7 @@ def _has_list(node: checked.Expression) -> bool:
 
 def _bound_in(node: checked.Expression) -> _Names:
     """Return the variables that are bound anywhere inside an expression."""
-    found: list[checked.Binding] = []
-    for part in walk.everything(node):
-        ranges: tuple[checked.Range | checked.QuantifiedIn, ...] = ()
-        match part:
-            case checked.Sum() | checked.SetOf():
-                ranges = part.ranges
-            case checked.ListOf() | checked.MapOf() | checked.Best():
-                ranges = (part.each,)
-            case checked.QuantifiedIn():
-                ranges = (part,)
-            case checked.Quantified() | checked.Comprehension() | checked.PendingSum():
-                found += part.bindings
-            case _:
-                pass
-        for one in ranges:
-            found += (one.binding, *(walk.bindings(one.parts) if one.parts else ()))
-    return _numbers(found)
+    return _numbers(binding for part in walk.everything(node) for binding in walk.binders(part))
 
 
 def _contents(node: checked.Expression) -> tuple[checked.Expression, ...]:

@@ -12,10 +12,10 @@ from typing import TypeAlias
 
 from msgspec.structs import replace
 
-from accordant.typecheck import checked, walk
+from accordant.typecheck import checked, terms, walk
 from accordant.typecheck.bindings import Scope
 from accordant.typecheck.context import all_of
-from accordant.typecheck.types import ListType, RecordType, SetType, TupleType
+from accordant.typecheck.types import ListType, SetType, TupleType
 
 Block: TypeAlias = tuple[checked.Statement, ...]
 _Path: TypeAlias = "tuple[checked.Range | checked.Expression, ...]"
@@ -28,14 +28,11 @@ def change(statement: checked.Assign) -> checked.Arithmetic | None:
     value = statement.value
     if not isinstance(value, checked.Arithmetic) or value.operator not in ("+", "-"):
         return None
-    read, keys = value.left, list[checked.Expression]()
-    while isinstance(read, checked.Lookup):
-        keys.insert(0, read.key)
-        read = read.map
+    read, keys = walk.lookups(value.left)
     own = isinstance(read, checked.Read) and read.variable == statement.variable
     if isinstance(read, checked.Read) and not isinstance(read.node, checked.SelfNode | None):
         return None
-    return value if own and statement.operator == "set" and tuple(keys) == statement.keys else None
+    return value if own and statement.operator == "set" and keys == statement.keys else None
 
 
 def replaced(
@@ -111,13 +108,7 @@ def _bind(pattern: checked.Pattern, value: checked.Expression, names: _Names) ->
     if isinstance(pattern, checked.BindPattern):
         names[pattern.binding.number] = value
     elif isinstance(pattern, checked.TuplePattern):
-        type_ = pattern.type
-        fields = (
-            type_.fields
-            if isinstance(type_, RecordType)
-            else [(str(index), part) for index, part in enumerate(type_.parts)]
-        )
-        for index, (name, part) in enumerate(fields):
+        for index, (name, part) in enumerate(terms.fields_of(pattern.type)):
             _bind(
                 pattern.parts[index], checked.FieldOf(part, value, name, index, value.span), names
             )

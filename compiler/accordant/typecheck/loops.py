@@ -473,13 +473,10 @@ def _reads_come_first(
 
 def _entry(read: checked.Expression) -> _Entry | None:
     """Return the variable and the keys that an expression reads."""
-    keys: list[checked.Expression] = []
-    while isinstance(read, checked.Lookup):
-        keys.insert(0, read.key)
-        read = read.map
+    read, keys = walk.lookups(read)
     if not isinstance(read, checked.Read):
         return None
-    return read.variable.role, read.variable.name, tuple(keys)
+    return read.variable.role, read.variable.name, keys
 
 
 def _report(

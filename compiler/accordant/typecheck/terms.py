@@ -1,19 +1,13 @@
-"""Building and rewriting checked expressions."""
+"""Constructors of checked expressions; `walk` takes them apart and rewrites them."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import reduce
-from typing import Any, TypeVar, cast
-
-from msgspec import Struct
-from msgspec.structs import replace
 
 from accordant.diagnostics import Span
 from accordant.typecheck import checked, types
 from accordant.typecheck.checked import Expression
-
-_T = TypeVar("_T")
 
 
 def fresh(name: str, taken: Collection[str]) -> str:
@@ -21,23 +15,6 @@ def fresh(name: str, taken: Collection[str]) -> str:
     while name in taken:
         name += "_"
     return name
-
-
-def mapped(root: _T, rule: Callable[[Any], Any]) -> _T:
-    """Apply a rule to each node but types, bottom up, also within definitions and functions."""
-    done: dict[int, Any] = {}
-
-    def visit(node: Any) -> Any:
-        if isinstance(node, tuple):
-            return tuple(map(visit, node))
-        if not isinstance(node, Struct) or type(node).__module__ != checked.__name__:
-            return node
-        if id(node) not in done:
-            parts = {name: visit(getattr(node, name)) for name in node.__struct_fields__}
-            done[id(node)] = rule(replace(node, **parts))
-        return done[id(node)]
-
-    return cast(_T, visit(root))
 
 
 def is_true(node: Expression) -> bool:

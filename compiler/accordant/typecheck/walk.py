@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, TypeVar, assert_never, cast, get_args
 
 from msgspec import Struct
-from msgspec.structs import astuple, replace
+from msgspec.structs import astuple
 
 from accordant.typecheck import checked
 
@@ -98,13 +98,33 @@ def all_statements(body: tuple[checked.Statement, ...]) -> Iterator[checked.Stat
             yield from all_statements(block)
 
 
+def with_fields(node: _T, change: Callable[[Any], Any]) -> _T:
+    """Return a copy of a node with a function applied to each of its fields."""
+    return type(node)(*map(change, astuple(cast(Struct, node))))
+
+
+def mapped(root: _T, rule: Callable[[Any], Any]) -> _T:
+    """Apply a rule to each node but types, bottom up, also within definitions and functions."""
+    done: dict[int, Any] = {}
+
+    def visit(node: Any) -> Any:
+        if isinstance(node, tuple):
+            return tuple(map(visit, node))
+        if not isinstance(node, Struct) or type(node).__module__ != checked.__name__:
+            return node
+        if id(node) not in done:
+            done[id(node)] = rule(with_fields(node, visit))
+        return done[id(node)]
+
+    return cast(_T, visit(root))
+
+
 def rewritten(node: _T, rule: Callable[[Any], Any]) -> _T:
     """Apply a rule to each statement, block and expression, bottom up."""
     if isinstance(node, tuple):
         return cast(_T, rule(tuple(rewritten(part, rule) for part in node)))
     if isinstance(node, Struct) and type(node) in _CODE:
-        fields = {name: rewritten(getattr(node, name), rule) for name in node.__struct_fields__}
-        return cast(_T, rule(replace(node, **fields)))
+        return cast(_T, rule(with_fields(node, lambda part: rewritten(part, rule))))
     return node
 
 
@@ -175,9 +195,24 @@ def _renamed(node: Any, old: checked.Binding, new: checked.Binding) -> Any:
     if isinstance(node, tuple):
         return tuple(_renamed(part, old, new) for part in node)
     if isinstance(node, Struct) and type(node) in (*_CODE, *get_args(checked.Pattern)):
-        fields = {name: _renamed(getattr(node, name), old, new) for name in node.__struct_fields__}
-        return replace(node, **fields)
+        return with_fields(node, lambda part: _renamed(part, old, new))
     return node
+
+
+def conjuncts(node: checked.Expression) -> tuple[checked.Expression, ...]:
+    """Return the parts of a condition between its outermost `and`s."""
+    if isinstance(node, checked.Logical) and node.operator == "and":
+        return conjuncts(node.left) + conjuncts(node.right)
+    return (node,)
+
+
+def lookups(node: checked.Expression) -> tuple[checked.Expression, tuple[checked.Expression, ...]]:
+    """Return `m` and the keys of `m[k][l]…`; of another expression, itself and no keys."""
+    keys: tuple[checked.Expression, ...] = ()
+    while isinstance(node, checked.Lookup):
+        keys = (node.key, *keys)
+        node = node.map
+    return node, keys
 
 
 def steps(node: checked.Expression) -> tuple[checked.Expression, list[checked.Neighbour]]:

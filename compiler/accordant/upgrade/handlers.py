@@ -35,7 +35,7 @@ def canonical(root: _T) -> _T:
             return node.body
         return node.value if isinstance(node, checked.Call) else node
 
-    return terms.mapped(terms.mapped(root, inlined), rule)
+    return walk.mapped(walk.mapped(root, inlined), rule)
 
 
 def _without_ghosts(handler: checked.Handler, ghosts: Collection[Place]) -> checked.Handler:

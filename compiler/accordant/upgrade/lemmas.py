@@ -54,7 +54,7 @@ def _restricted(
         tests = (runs(one) for one in nodes if one in read)
         return replace(node, body=terms.implies(terms.all_of(tests, node.span), node.body))
 
-    return terms.mapped(body, rule)
+    return walk.mapped(body, rule)
 
 
 class Structure:

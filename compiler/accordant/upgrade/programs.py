@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, terms, types
+from accordant.typecheck import checked, terms, types, walk
 from accordant.typecheck.checked import Expression, Statement
 from accordant.upgrade import texts
 from accordant.upgrade.pairing import Pair, Pairing, Place, is_stored, variables_of
@@ -98,8 +98,8 @@ class Programs:
             return part
 
         if direction == "upgrade":
-            return terms.mapped(new.of(body), rule)
-        return terms.mapped(old.block(role, self._embed.of(body)), rule)
+            return walk.mapped(new.of(body), rule)
+        return walk.mapped(old.block(role, self._embed.of(body)), rule)
 
     def _warn_of_losses(self, rollback: bool) -> None:
         pairing, roles = self._pairing, {role.type.name for role in self._pairing.new.roles}

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from accordant.diagnostics import Code, Diagnostics, Source, Span
 from accordant.frontend import Compiled
 from accordant.syntax import parse, tree
-from accordant.typecheck import checked, terms, types, walk
+from accordant.typecheck import checked, types, walk
 from accordant.typecheck.bindings import Scope
 from accordant.typecheck.error_type import ERROR
 from accordant.typecheck.expressions import Expressions
@@ -85,7 +85,7 @@ def migration(
         value = Expressions(earlier, scope, mode, own).container(argument)
         if len(errors.items) == mark:
             _check_reads(value, source.protocol, own, errors)
-        return value if len(errors.items) > mark else embed(terms.mapped(value, _marked))
+        return value if len(errors.items) > mark else embed(walk.mapped(value, _marked))
 
     symbols.earlier = old
     code = Expressions(symbols, symbols.scope(own), Mode.CODE, role)

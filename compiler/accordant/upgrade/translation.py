@@ -65,8 +65,7 @@ class Translation:
                 return node if self.extension is None else self.extension.image(node)  # type: ignore[arg-type]  # its module tells its kind
             if id(node) not in done:
                 done[id(node)] = self._declared(node) or self._rule(
-                    node,
-                    replace(node, **{n: visit(getattr(node, n)) for n in node.__struct_fields__}),
+                    node, walk.with_fields(node, visit)
                 )
             return done[id(node)]
 
@@ -108,7 +107,7 @@ class Translation:
                 return self.become(role, part.state, part.span)
             return part
 
-        return terms.mapped(node, rule) if role in self.states else node
+        return walk.mapped(node, rule) if role in self.states else node
 
     def _rule(self, old: Any, node: Any) -> Any:
         """Finish a node whose parts are translated."""

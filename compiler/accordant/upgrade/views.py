@@ -59,15 +59,6 @@ def viewed(root: _T, views: Sequence[View], numbers: count[int], how: Reading = 
     return root
 
 
-def _split(node: Expression) -> tuple[Expression, list[Expression]]:
-    """Return what is indexed, and the keys."""
-    keys: list[Expression] = []
-    while isinstance(node, checked.Lookup):
-        keys.insert(0, node.key)
-        node = node.map
-    return node, keys
-
-
 def _reading(
     root: _T,
     read: Callable[[Any, list[Expression]], Any],
@@ -80,25 +71,20 @@ def _reading(
     """
     done: dict[int, Any] = {}
 
-    def parts(node: Any) -> Any:
-        return replace(
-            node, **{name: visit(getattr(node, name)) for name in node.__struct_fields__}
-        )
-
     def visit(node: Any) -> Any:
         if isinstance(node, tuple):
             return tuple(map(visit, node))
         if not isinstance(node, Struct) or type(node).__module__ != checked.__name__:
             return node
         if id(node) not in done:
-            base, keys = _split(node)  # type: ignore[arg-type]  # its module tells its kind
+            base, keys = walk.lookups(node)  # type: ignore[arg-type]  # its module tells its kind
             if isinstance(base, checked.Observed):
-                base, keys = parts(base), list(map(visit, keys))
-                done[id(node)] = after(read(base, keys) or terms.looked_up(base, keys))
+                base, at = walk.with_fields(base, visit), list(map(visit, keys))
+                done[id(node)] = after(read(base, at) or terms.looked_up(base, at))
             elif history and isinstance(node, checked.Definition) and node.history:
                 done[id(node)] = replace(node, body=history(node.body))
             else:
-                done[id(node)] = after(parts(node))
+                done[id(node)] = after(walk.with_fields(node, visit))
         return done[id(node)]
 
     return visit(root)  # type: ignore[no-any-return]  # it keeps the kind of node
@@ -160,7 +146,7 @@ class _Reader:
             if isinstance(part, checked.Neighbour):
                 self._computed.add(part.span)
         if old:
-            value = terms.mapped(
+            value = walk.mapped(
                 value, lambda p: replace(p, old=True) if isinstance(p, checked.Observed) else p
             )
         return walk.substituted(
