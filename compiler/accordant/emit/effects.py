@@ -46,36 +46,11 @@ class Durability:
 
     def place(self, statement: checked.Statement) -> Place | None:
         """Return the durable place that a statement writes, if it is exactly one."""
-        match statement:
-            case checked.Assign(variable=variable, keys=keys) if self.keeps(variable):
-                whole_map = isinstance(statement.value.type, MapType)
-                in_parts = whole_map or holds_sets(variable) or holds_lists(variable)
-                return None if in_parts else Place(variable, keys)
-            case checked.Become() if self.state:
-                return Place(None, ())
-            case (
-                checked.Perform()
-                | checked.Assign()
-                | checked.Clear()
-                | checked.If()
-                | checked.Let()
-                | checked.For()
-                | checked.Send()
-                | checked.Broadcast()
-                | checked.Become()
-                | checked.Emit()
-                | checked.PickFrom()
-                | checked.PickAbove()
-                | checked.Arm()
-                | checked.Disarm()
-                | checked.Require()
-                | checked.Assert()
-                | checked.Assume()
-                | checked.Linearize()
-            ):
-                return None
-            case _:
-                assert_never(statement)
+        if isinstance(statement, checked.Assign) and self.keeps(variable := statement.variable):
+            whole_map = isinstance(statement.value.type, MapType)
+            in_parts = whole_map or holds_sets(variable) or holds_lists(variable)
+            return None if in_parts else Place(variable, statement.keys)
+        return Place(None, ()) if isinstance(statement, checked.Become) and self.state else None
 
     def writes_many(self, statement: checked.Statement) -> bool:
         """Whether a statement writes any number of durable map entries or elements."""

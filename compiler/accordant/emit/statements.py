@@ -226,24 +226,8 @@ class Body(Conditions):
                 return f"Arm({self.names.timer(timer)}({texts(arguments)}), {low}, {high}{idle})"
             case checked.Disarm(timer=timer, arguments=arguments):
                 return f"Disarm({self.names.timer(timer)}({texts(arguments)}))"
-            case (
-                checked.Perform()
-                | checked.Assign()
-                | checked.Clear()
-                | checked.If()
-                | checked.Let()
-                | checked.For()
-                | checked.Become()
-                | checked.PickFrom()
-                | checked.PickAbove()
-                | checked.Require()
-                | checked.Assert()
-                | checked.Assume()
-                | checked.Linearize()
-            ):
-                raise AssertionError(f"{type(statement).__name__} is not an effect")
             case _:
-                assert_never(statement)
+                raise AssertionError(f"{type(statement).__name__} is not an effect")
 
     # --- statements ---
 

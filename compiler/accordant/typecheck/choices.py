@@ -10,11 +10,18 @@ can be met: else the code would ignore steps that the model takes with another v
 
 from __future__ import annotations
 
-from typing import assert_never
+from typing import Final, Literal, assert_never
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.typecheck import checked, walk
 from accordant.typecheck.extremes import chooses
+
+_INSTEAD: Final[dict[str | None, str]] = {
+    "require": "move the condition into the `where` of that `pick`",
+    "assume": "the environment can't see a picked value: take the value from the event",
+    "pick": "pick this one first, or both at once from a set of tuples",
+}
+"""Each kind of choice, with what to write where it depends on a picked value."""
 
 
 def check_choices(
@@ -67,7 +74,7 @@ def _block(
         if blocks:
             after = [_block(block, effect, diagnostics) for block in blocks]
             effect = effect or next((span for span in after if span is not None), None)
-        elif effect is None and _acts(statement):
+        elif effect is None and _kind(statement) == "effect":
             effect = statement.span
     return effect
 
@@ -93,15 +100,15 @@ def _met_by_all(
             continue
         sources = (_source(part, picked) for part in walk.own_expressions(statement))
         source = reason or next(filter(None, sources), None)
-        condition = _condition(statement)
-        if source is not None and condition is not None:
-            what, help_ = condition
+        # A value above others can always be picked.
+        kind = None if isinstance(statement, checked.PickAbove) else _kind(statement)
+        if source is not None and kind in _INSTEAD:
             diagnostics.error(
                 Code.NOT_EXECUTABLE,
-                f"whether this {what} can be satisfied depends on the picked value, and `pick` "
+                f"whether this `{kind}` can be satisfied depends on the picked value, and `pick` "
                 "does not backtrack",
                 statement.span,
-                help_,
+                _INSTEAD[kind],
                 (Label(source, "picked here"),),
             )
         if isinstance(statement, checked.PickFrom | checked.PickAbove):
@@ -112,38 +119,29 @@ def _met_by_all(
             picked |= {binding.number: source for binding in walk.bindings(statement.pattern)}
 
 
-def _condition(statement: checked.Statement) -> tuple[str, str] | None:
-    """Return what a statement is that can't always be met, and what to write instead.
-
-    A value above others can always be picked.
-    """
+def _kind(statement: checked.Statement) -> Literal["require", "assume", "pick", "effect"] | None:
+    """Return the choice that a statement is, or that it is an effect; None if it is neither."""
     match statement:
         case checked.Require():
-            return "`require`", "move the condition into the `where` of that `pick`"
+            return "require"
         case checked.Assume():
-            return (
-                "`assume`",
-                "the environment can't see a picked value: take the value from the event",
-            )
-        case checked.PickFrom():
-            return "`pick`", "pick this one first, or both at once from a set of tuples"
+            return "assume"
+        case checked.PickFrom() | checked.PickAbove():
+            return "pick"
         case (
-            checked.Perform()
-            | checked.Assign()
+            checked.Assign()
             | checked.Clear()
-            | checked.If()
-            | checked.Let()
-            | checked.For()
             | checked.Send()
             | checked.Broadcast()
             | checked.Become()
             | checked.Emit()
-            | checked.PickAbove()
             | checked.Arm()
             | checked.Disarm()
             | checked.Assert()
             | checked.Linearize()
         ):
+            return "effect"
+        case checked.Perform() | checked.If() | checked.Let() | checked.For():
             return None
         case _:
             assert_never(statement)
@@ -162,65 +160,10 @@ def _source(node: checked.Expression, picked: dict[int, Span]) -> Span | None:
 
 def _choices(statement: checked.Statement) -> list[tuple[Span, str]]:
     """Return the choices that a statement makes itself, and what they are."""
-    found: list[tuple[Span, str]] = []
-    match statement:
-        case checked.Require():
-            found.append((statement.span, "`require`"))
-        case checked.Assume():
-            found.append((statement.span, "`assume`"))
-        case checked.PickFrom() | checked.PickAbove():
-            found.append((statement.span, "`pick`"))
-        case (
-            checked.Perform()
-            | checked.Assign()
-            | checked.Clear()
-            | checked.If()
-            | checked.Let()
-            | checked.For()
-            | checked.Send()
-            | checked.Broadcast()
-            | checked.Become()
-            | checked.Emit()
-            | checked.Arm()
-            | checked.Disarm()
-            | checked.Assert()
-            | checked.Linearize()
-        ):
-            pass
-        case _:
-            assert_never(statement)
+    kind = _kind(statement)
+    found = [(statement.span, f"`{kind}`")] if kind in _INSTEAD else []
     for expression in walk.own_expressions(statement):
         for part in walk.everything(expression):
             if isinstance(part, checked.AskValue):
                 found.append((part.span, "`ask`"))
     return found
-
-
-def _acts(statement: checked.Statement) -> bool:
-    match statement:
-        case (
-            checked.Assign()
-            | checked.Clear()
-            | checked.Send()
-            | checked.Broadcast()
-            | checked.Become()
-            | checked.Emit()
-            | checked.Arm()
-            | checked.Disarm()
-            | checked.Assert()
-            | checked.Linearize()
-        ):
-            return True
-        case (
-            checked.Perform()
-            | checked.If()
-            | checked.Let()
-            | checked.For()
-            | checked.PickFrom()
-            | checked.PickAbove()
-            | checked.Require()
-            | checked.Assume()
-        ):
-            return False
-        case _:
-            assert_never(statement)

@@ -317,28 +317,9 @@ def _writes(
                     )
             case checked.For(body=inner):
                 found += _writes(inner, _union(names, _names(statement)), diagnostics)
-            case (
-                checked.Perform()
-                | checked.Clear()
-                | checked.If()
-                | checked.Let()
-                | checked.Send()
-                | checked.Broadcast()
-                | checked.Become()
-                | checked.Emit()
-                | checked.PickFrom()
-                | checked.PickAbove()
-                | checked.Arm()
-                | checked.Disarm()
-                | checked.Require()
-                | checked.Assert()
-                | checked.Assume()
-                | checked.Linearize()
-            ):
+            case _:
                 for block in walk.inner_blocks(statement):
                     found += _writes(block, names, diagnostics)
-            case _:
-                assert_never(statement)
     return found
 
 
