@@ -41,10 +41,6 @@ class Tracker:
         self._steps: Counter[NodeId] = Counter()  # since everything was last compared
         self._variables: dict[str, list[tuple[str, str, Stored]]] = {}
 
-    def forget(self, node: NodeId) -> None:
-        """Compare the node as a whole the next time."""
-        self._known.pop(node, None)
-
     def note(self, code: Role) -> None:
         """Keep the values of a node that is equal to the model."""
         known = self._known[code.id] = {}

@@ -19,7 +19,7 @@ from accordant.typecheck.declarations import Declarations, Routine, kind_of
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.resolve import Types
 from accordant.typecheck.suggestions import suggest_or_list
-from accordant.typecheck.types import EnumType, RoleType
+from accordant.typecheck.types import RoleType
 
 
 @dataclass(slots=True)
@@ -177,19 +177,6 @@ class Symbols:
             else f"{role.name} declares no states; write `state {name.text} (initial)` in it",
         )
         return None
-
-    def enum(self, name: str) -> EnumType | None:
-        """Return the enum called `name`."""
-        declaration = self.declarations.names.get(name)
-        if isinstance(declaration, tree.EnumDeclaration):
-            found = self.types.named(declaration.name)
-            return found if isinstance(found, EnumType) else None
-        return None
-
-    def is_single(self, role: RoleType) -> bool:
-        """Whether `role` has exactly one node."""
-        declaration = self.declarations.names.get(role.name)
-        return isinstance(declaration, tree.RoleDeclaration) and declaration.single
 
     def is_phase(self, role: RoleType, word: str) -> bool:
         """Whether a word says of a node of `role` if it has started or crashed, and is no state.

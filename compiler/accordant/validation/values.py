@@ -160,7 +160,6 @@ class View:
 Value: TypeAlias = (
     Atom | Constant | Product | Object | Choice | Sequence | Set | Map | Stream | Reference | View
 )
-Collection: TypeAlias = Sequence | Set | Map | Stream
 _Binder = TypeVar("_Binder", bound=Sequence | Set | Map | Loop)
 
 UNSORTED: Final = "unsorted"

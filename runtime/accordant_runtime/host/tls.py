@@ -31,11 +31,6 @@ _Context = TypeVar("_Context", bound=ssl.SSLContext)
 _REJECTED: Final = re.compile(r"ALERT_(\w*CERTIFICATE\w*|UNKNOWN_CA|DECRYPT_ERROR)$")
 
 
-def server_context(files: TlsFiles, node: NodeId) -> ssl.SSLContext:
-    """Return the context with which a node listens; `ConfigError` if a file is no good."""
-    return configured(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), files, node)
-
-
 def dial_context(files: TlsFiles, node: NodeId) -> ssl.SSLContext:
     """Return the context with which a node dials; `ConfigError` if a file is no good."""
     return configured(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), files, node)
