@@ -17,7 +17,7 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.recovery import force_new_cluster, restore_backup
 from accordant_runtime.host import certificates
 from accordant_runtime.host.config import read_config
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.raft.administration import Administration, MembershipError
 from accordant_runtime.wire.calls import AccessDenied

@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 from accordant_runtime.host import links
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.host.upgrade import UpgradeRefused, migrate, roll_back
 from accordant_runtime.host.upgrade_history import history
 from accordant_runtime.large_values import LARGE

@@ -16,7 +16,7 @@ import msgspec
 import pytest
 from accordant_runtime.contract import Message
 from accordant_runtime.host.host import Host, Options
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.wire.fragments import BEGINNING, PIECE, Large, cut
 from accordant_runtime.wire.frames import (
     BYTES,

@@ -20,7 +20,7 @@ from accordant_runtime.host.certificates import (
 )
 from accordant_runtime.host.config import Address, ClusterConfig, ConfigError, TlsFiles
 from accordant_runtime.host.host import Host, Options
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.wire.frames import REFUSAL, FrameReader
 from accordant_runtime.wire.hello import OLDER, Hello, encode_hello
 

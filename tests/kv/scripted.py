@@ -12,7 +12,7 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 from accordant_runtime.host.application import Node, RequestError
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.kv.connection import Connection
 from accordant_runtime.kv.options import Options
 from accordant_runtime.kv.service import KeyValue

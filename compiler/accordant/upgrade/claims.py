@@ -14,7 +14,7 @@ from accordant.upgrade.handlers import canonical
 from accordant.upgrade.lemmas import is_step_property
 from accordant.upgrade.pairing import Pairing, Place
 from accordant.upgrade.programs import Programs
-from accordant.upgrade.translation import owner_of
+from accordant.upgrade.renaming import owner_of
 
 Claim: TypeAlias = checked.Property | checked.Linearizable
 _Event: TypeAlias = checked.Message | checked.Request | checked.Output

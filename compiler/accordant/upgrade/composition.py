@@ -46,6 +46,7 @@ from accordant.upgrade.gates import gated
 from accordant.upgrade.joining import Joined, Joining
 from accordant.upgrade.pairing import variables_of
 from accordant.upgrade.programs import EVERY_KEY
+from accordant.upgrade.renaming import UNIQUE
 from accordant.upgrade.result import (
     Direction,
     Incompatible,
@@ -57,7 +58,6 @@ from accordant.upgrade.result import (
     Version,
 )
 from accordant.upgrade.texts import Spec
-from accordant.upgrade.translation import UNIQUE
 
 
 @dataclass(frozen=True, slots=True)

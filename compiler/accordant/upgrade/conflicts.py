@@ -9,8 +9,8 @@ from accordant.emit.effects import given_up
 from accordant.typecheck import checked
 from accordant.upgrade.extension import events_of, field_default
 from accordant.upgrade.pairing import Pairing, Place
+from accordant.upgrade.renaming import owner_of
 from accordant.upgrade.result import Incompatible, incompatible
-from accordant.upgrade.translation import owner_of
 
 
 def conflicts(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible]:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from accordant.typecheck import checked, terms, walk
 from accordant.upgrade.pairing import Place
-from accordant.upgrade.translation import owner_of, signature_of
+from accordant.upgrade.renaming import owner_of, signature_of
 
 _T = TypeVar("_T")
 

@@ -22,9 +22,9 @@ from accordant.upgrade.conflicts import conflicts, is_given_up
 from accordant.upgrade.extension import events_of, named_types
 from accordant.upgrade.pairing import Pairing, state_variable, variables_of
 from accordant.upgrade.programs import Programs
+from accordant.upgrade.renaming import Translation, owner_of
 from accordant.upgrade.result import Incompatible, Key, Kind, Lemma, Mode, Step
 from accordant.upgrade.texts import Block, Spec
-from accordant.upgrade.translation import Translation, owner_of
 from accordant.upgrade.views import View, viewed
 
 _KINDS: dict[type, Kind] = {

@@ -13,8 +13,8 @@ from accordant.diagnostics import Code, Diagnostics
 from accordant.emit.effects import durability
 from accordant.typecheck import checked, terms, types
 from accordant.upgrade.extension import Extension, field_default, top_level_names
+from accordant.upgrade.renaming import Translation, owner_of
 from accordant.upgrade.result import Incompatible, incompatible
-from accordant.upgrade.translation import Translation, owner_of
 
 _Event = TypeVar("_Event", checked.Message, checked.Request, checked.Output)
 Place = tuple[str, str]

@@ -15,9 +15,9 @@ from accordant.typecheck import checked, terms, types, walk
 from accordant.typecheck.checked import Expression, Statement
 from accordant.upgrade import texts
 from accordant.upgrade.pairing import Pair, Pairing, Place, is_stored, variables_of
+from accordant.upgrade.renaming import OTHER, Translation, owner_of
 from accordant.upgrade.result import Direction, Move, incompatible
 from accordant.upgrade.texts import Block, Spec
-from accordant.upgrade.translation import OTHER, Translation, owner_of
 
 EVERY_KEY: Final = "every key"
 """The name of a binding that ranges over the keys of a map, which code can't do."""

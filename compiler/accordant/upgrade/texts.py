@@ -25,7 +25,7 @@ from accordant.typecheck.protocol import vocabulary
 from accordant.typecheck.statements import Statements
 from accordant.upgrade.extension import named_types
 from accordant.upgrade.pairing import Place, is_stored, state_variable
-from accordant.upgrade.translation import OTHER, owner_of
+from accordant.upgrade.renaming import OTHER, owner_of
 
 Block = tuple[checked.Statement, ...]
 

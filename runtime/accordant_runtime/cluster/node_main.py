@@ -45,7 +45,7 @@ from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.host.copies import CopyError
 from accordant_runtime.host.host import HostError, Options
 from accordant_runtime.host.lifecycle import ApplicationError, make
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.host.process import (
     FAILED,
     STOPPED,

@@ -23,7 +23,7 @@ from accordant_runtime.host.config import (
     shared_data,
 )
 from accordant_runtime.host.identity import identity
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.host.upgrade import (
     TYPES_ONLY,
     Preview,

@@ -19,7 +19,7 @@ from accordant_runtime.host.application import HostError, Node, RequestError
 from accordant_runtime.host.bridge import Where
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.module_copies import counterpart
 

@@ -50,7 +50,7 @@ from accordant_runtime.host.identity import assumed, identity, shared
 from accordant_runtime.host.incoming import Intake
 from accordant_runtime.host.links import Links, durable_kinds
 from accordant_runtime.host.listening import bind, check_addresses
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.host.members import Members, Removed
 from accordant_runtime.host.node_clock import NodeClock, SystemClock
 from accordant_runtime.host.operations import OPERATIONS

@@ -21,7 +21,7 @@ from accordant_runtime.host.application import Application
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.host import Host, HostError, Options
 from accordant_runtime.host.lifecycle import ApplicationError, make
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 
 T = TypeVar("T")
 

@@ -17,7 +17,7 @@ from accordant_runtime.host.creation import create_data
 from accordant_runtime.host.directory import effective
 from accordant_runtime.host.host import Options
 from accordant_runtime.host.joining import as_founders, is_empty, join
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.host.process import run_node
 from accordant_runtime.host.upgrade import Preview, migrate, pending, preview, roll_back
 from accordant_runtime.load import LoadError, load

@@ -20,7 +20,7 @@ from accordant_runtime.embedding.endpoint import configuration
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.config import ClusterConfig, ConfigError, NodeConfig, parse_address
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
-from accordant_runtime.host.logs import node_logger
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.payloads import PayloadError, encode
 from accordant_runtime.replicated import state
