@@ -5,19 +5,52 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
+import msgspec
+
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Message
-from accordant_runtime.host import backup, calling, membership
+from accordant_runtime.host import backup, calling
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.client_codec import ClientCodec, client_codec
+from accordant_runtime.host.identity import shared
+from accordant_runtime.host.joining import View
+from accordant_runtime.host.members import Members
 from accordant_runtime.host.sessions import Call, Operation
 from accordant_runtime.host.tls import CLIENT, NODE
+from accordant_runtime.raft_state import raft_state
+from accordant_runtime.roster import fixed_roles, refusal
 from accordant_runtime.wire.calls import ClientError, OutputsMissed
+from accordant_runtime.wire.hello import briefly
 
 
 async def _status(call: Call) -> Json:
     """Return the peers that the node is connected to."""
     return {"connected": [peer for peer, up in call.host.statistics.connected.items() if up]}
+
+
+async def _members(call: Call) -> Json:
+    """Return what the node knows of the cluster."""
+    host = call.host
+    members: Members = host.members
+    module, directory = host.module, members.directory
+    found = View(
+        directory,
+        module.SPEC_SHA256,
+        briefly(shared(module, host.cluster, members.config, directory.zero)),
+        {id: entry.disk for id, entry in members.entries().items()},
+        frozenset(peer for peer, up in host.statistics.connected.items() if up),
+        {role: refusal(module, role) for role in fixed_roles(module)},
+        raft_state(module, host.id, host.code),
+    )
+    return msgspec.to_builtins(found)
+
+
+async def _retire(call: Call, node: object) -> None:
+    """Remove a node from the directory for ever."""
+    if not isinstance(node, str):
+        raise RequestError("`node` should be the name of a node")
+    call.host.members.remove(node)
+    call.host.logger.info("removed", member=node, by=call.name)
 
 
 async def _request(call: Call, request: Json) -> bool:
@@ -83,8 +116,8 @@ def _kinds(call: Call, names: Json) -> tuple[type, ...]:
 
 OPERATIONS: Final[dict[str, Operation]] = {
     "status": Operation(_status, (CLIENT, NODE)),
-    "members": Operation(membership.view, (NODE,)),
-    "retire": Operation(membership.retire),
+    "members": Operation(_members, (NODE,)),
+    "retire": Operation(_retire),
     "backup": Operation(backup.send_copy),
     "request": Operation(_request, (CLIENT,)),
     "call": Operation(_call, (CLIENT,)),
