@@ -20,7 +20,7 @@ import pytest
 from accordant.prove.solve import Answer, solve
 from accordant_common.workers import dask_cluster as machines
 from accordant_common.workers.dask_cluster import Machines
-from accordant_common.workers.pool import CrewError, Job, Piece
+from accordant_common.workers.pool import Job, Piece, WorkerPoolError
 from distributed import Client, LocalCluster
 
 from tests.command.running import FORGETFUL, ONCE, run
@@ -64,11 +64,11 @@ def test_a_worker_that_is_lost_costs_no_result(cluster: Any) -> None:
             os.kill(cluster.workers[0].pid, signal.SIGKILL)
         seen.append(answer)
 
-    crew = Machines(*address(cluster))
+    pool = Machines(*address(cluster))
     try:
-        there = solve(work, crew=crew, on_result=lose)
+        there = solve(work, crew=pool, on_result=lose)
     finally:
-        crew.close()
+        pool.close()
     assert [(a.task, a.outcome) for a in there] == [(a.task, a.outcome) for a in solve(work)]
     assert len(seen) == len(there)
 
@@ -128,15 +128,17 @@ def test_a_cluster_without_workers_and_workers_without_accordant() -> None:
 def test_a_scheduler_that_goes_away(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(machines, "_PATIENCE", 3.0)
     with LocalCluster(n_workers=1, processes=False, protocol="tcp", **OPTIONS) as cluster:
-        crew = Machines(*address(cluster))
+        pool = Machines(*address(cluster))
         try:
-            with closing(crew.share(Job(begin, 100), map(Piece, count()))) as answers:
+            with closing(pool.share(Job(begin, 100), map(Piece, count()))) as answers:
                 next(answers)
                 cluster.close()
-                with pytest.raises(CrewError, match="lost the connection to the Dask scheduler"):
+                with pytest.raises(
+                    WorkerPoolError, match="lost the connection to the Dask scheduler"
+                ):
                     deque(answers, 0)
         finally:
-            crew.close()
+            pool.close()
 
 
 @pytest.mark.usefixtures("work")

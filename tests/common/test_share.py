@@ -17,8 +17,8 @@ from tests.processes import children
 JOB = Job(begin, 100)
 
 
-def squares(crew: Processes, numbers: list[int]) -> dict[int, int | Lost]:
-    answers = crew.share(JOB, map(Piece, numbers))
+def squares(pool: Processes, numbers: list[int]) -> dict[int, int | Lost]:
+    answers = pool.share(JOB, map(Piece, numbers))
     return {p.content: a if isinstance(a, Lost) else a[0] for p, a in answers}
 
 

@@ -190,7 +190,7 @@ def test_a_leader_that_leaves_passes_over_a_successor_that_hangs(tmp_path: Path)
         await cluster.pause("s4")
         await store.write("s1")
         await cluster.remove("s1")
-        assert not [h for h in cluster.happenings if "Transfer(s4)" in h.text]
+        assert not [h for h in cluster.events if "Transfer(s4)" in h.text]
         await cluster.resume("s4")
         await store.expect("s2", "s3", "s4")
 

@@ -21,7 +21,7 @@ from typing import Any, Final, Literal, cast
 
 from accordant_common.errors import AccordantError
 from accordant_common.workers.local import Processes
-from accordant_common.workers.pool import Crew, Job, Lost, Piece
+from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool
 from accordant_runtime.codec import Codec, Json
 from accordant_runtime.constants import draw_cluster
 from accordant_runtime.contract import Module, NodeId, shared_fields
@@ -167,11 +167,12 @@ class _Chunk:
 def run_campaign(
     plan: Plan,
     progress: Callable[[Progress], None] = lambda _: None,
-    crew: Crew | None = None,
+    pool: WorkerPool | None = None,
+    crew: WorkerPool | None = None,
 ) -> CampaignResult:
     """Run a campaign; `LoadError`, `ClusterError`, `CheckingError` if the plan cannot be run.
 
-    `crew` is a worker pool that runs the seeds, in place of `plan.jobs` local processes.
+    `pool`, formerly `crew`, runs the seeds in place of `plan.jobs` local processes.
     """
     started = time.perf_counter()
     module = load(plan.module)
@@ -182,7 +183,7 @@ def run_campaign(
     total = _Chunk(plan.first_seed, plan.seeds, repeat=False)
     repeated = 0
     waiting: dict[int, tuple[str, ...]] = {}
-    with closing(_chunks(plan, crew or Processes(plan.jobs))) as chunks:
+    with closing(_chunks(plan, pool or crew or Processes(plan.jobs))) as chunks:
         for chunk in chunks:
             for seed, texts in chunk.lines.items():
                 other = waiting.pop(seed, None)
@@ -252,7 +253,7 @@ class _Seeds:
     repeat: bool
 
 
-def _chunks(plan: Plan, crew: Crew) -> Generator[_Chunk, None, None]:
+def _chunks(plan: Plan, pool: WorkerPool) -> Generator[_Chunk, None, None]:
     """Yield what comes of the seeds. After a violation no later ones are begun, if none need be."""
     found = False
 
@@ -269,7 +270,7 @@ def _chunks(plan: Plan, crew: Crew) -> Generator[_Chunk, None, None]:
                 yield Piece(_Seeds(first, count, False))
 
     setup = _Setup(plan, locate(plan.module).read_bytes())
-    with closing(crew.share(Job(begin, setup), pieces(), halves=plan.repeat > 0)) as answers:
+    with closing(pool.share(Job(begin, setup), pieces(), halves=plan.repeat > 0)) as answers:
         for _, chunk in answers:
             if isinstance(chunk, Lost):
                 raise CampaignError(chunk.reason or "a worker process ended unexpectedly")
@@ -300,7 +301,7 @@ class _Setup:
 
 
 def begin(setup: _Setup) -> Callable[[_Seeds], _Chunk]:
-    """Return what runs some of a campaign's seeds, in a process of a crew."""
+    """Return what runs some of a campaign's seeds, in a process of a pool."""
     plan, module, monitor = setup.plan, setup.module(), None
     if plan.model is not None and plan.check != "off":
         monitor = Monitor(plan.model, check=plan.check, invariants=plan.invariants)

@@ -18,7 +18,7 @@ from random import Random
 from typing import Final, Literal, TypeAlias
 
 from accordant_runtime.cluster.clients import Load, LoadOptions
-from accordant_runtime.cluster.cluster import Cluster, Happening
+from accordant_runtime.cluster.cluster import Cluster, ClusterEvent
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.nemesis import FAULTS, Nemesis, fault_named, possible_faults
@@ -139,7 +139,7 @@ async def torture(
     options: TortureOptions,
     *,
     ending: asyncio.Event | None = None,
-    notice: Callable[[Happening], None] = lambda _: None,
+    notice: Callable[[ClusterEvent], None] = lambda _: None,
     advance: Callable[[float], None] = lambda _: None,
 ) -> tuple[Result, list[Operation]]:
     """Run the cluster, and return what is known without the checks, and the history.
@@ -196,7 +196,7 @@ async def torture_randomly(
     options: TortureOptions,
     *,
     ending: asyncio.Event | None = None,
-    notice: Callable[[Happening], None] = lambda _: None,
+    notice: Callable[[ClusterEvent], None] = lambda _: None,
     advance: Callable[[float], None] = lambda _: None,
 ) -> Result:
     """Run a cluster of any module under random requests and faults; otherwise as `torture`.

@@ -1,4 +1,4 @@
-"""A crew of the workers that a Dask cluster has: its scheduler hands the pieces on.
+"""A pool of the workers that a Dask cluster has: its scheduler hands the pieces on.
 
 A piece of a worker that is lost is answered by another: that is the scheduler's part.
 """
@@ -22,7 +22,7 @@ from distributed import Client, KilledWorker
 
 from accordant_common.workers import dask_worker as guest
 from accordant_common.workers.identity import IDENTITY
-from accordant_common.workers.pool import Ask, Crew, CrewError
+from accordant_common.workers.pool import Ask, WorkerPool, WorkerPoolError
 
 _PATIENCE: Final = 10.0
 """Seconds in which a scheduler answers that is there."""
@@ -31,11 +31,11 @@ _GREETING: Final = b"pickle-protocol"
 _LONGEST: Final = 4096
 
 
-class Machines(Crew):
+class Machines(WorkerPool):
     """The workers of the cluster whose scheduler is at `host` and `port`."""
 
     def __init__(self, host: str, port: int) -> None:
-        """Raises `CrewError` if there is none, or if its workers are not like this program."""
+        """Raises `WorkerPoolError` if there is none, or if its workers run another build."""
         self._name = f"{host}:{port}"
         _knock(host, port, self._name)
         for logger in ("distributed", "distributed.client", "distributed.core"):
@@ -46,7 +46,7 @@ class Machines(Crew):
                 warnings.simplefilter("ignore")  # of versions, which are compared below
                 self._client: Any = Client(address, timeout=_PATIENCE, set_as_default=False)
         except Exception as error:
-            raise CrewError(
+            raise WorkerPoolError(
                 f"the Dask scheduler at {self._name} is incompatible with this version of Dask ("
                 f"{type(error).__name__}: {error})"
             ) from None
@@ -66,21 +66,21 @@ class Machines(Crew):
         self._client.close(timeout=_PATIENCE)
 
     def _compare(self) -> None:
-        """Raise `CrewError` unless all workers have this Python and this Accordant."""
+        """Raise `WorkerPoolError` unless all workers have this Python and this Accordant."""
         ours = ".".join(map(str, sys.version_info[:2]))
         told = self._client.get_versions(check=False)["workers"]
         if not told:
-            raise CrewError(f"the Dask cluster at {self._name} has no workers")
+            raise WorkerPoolError(f"the Dask cluster at {self._name} has no workers")
         for worker, found in told.items():
             theirs = ".".join(str(found["packages"]["python"]).split(".")[:2])
             if theirs != ours:
-                raise CrewError(
+                raise WorkerPoolError(
                     f"the Dask worker {worker} runs Python {theirs}, and this is Python {ours}"
                 )
         for worker, has in self._client.run(guest.identity, on_error="return").items():
             if has != IDENTITY:
                 has = has if isinstance(has, str) else f"none that can act as a worker ({has})"
-                raise CrewError(
+                raise WorkerPoolError(
                     f"the Dask worker {worker} has a different accordant: {has}\n"
                     f"this is {IDENTITY}; install the same version there"
                 )
@@ -113,15 +113,19 @@ class Machines(Crew):
             self._client.run(guest.dismiss, name, on_error="ignore")
 
     def settled(self, future: Future[bytes | None]) -> bytes | None:
-        """Return what came of a piece. Raises `CrewError`."""
+        """Return what came of a piece. Raises `WorkerPoolError`."""
         try:
             return future.result()
         except KilledWorker:
             return None  # it has taken several workers with it
         except CancelledError:
-            raise CrewError(f"lost the connection to the Dask scheduler at {self._name}") from None
+            raise WorkerPoolError(
+                f"lost the connection to the Dask scheduler at {self._name}"
+            ) from None
         except Exception as error:
-            raise CrewError(f"a Dask worker failed: {type(error).__name__}: {error}") from None
+            raise WorkerPoolError(
+                f"a Dask worker failed: {type(error).__name__}: {error}"
+            ) from None
 
 
 async def _hand_on(asked: Any, answer: Future[bytes | None]) -> None:
@@ -139,7 +143,7 @@ async def _hand_on(asked: Any, answer: Future[bytes | None]) -> None:
 
 
 def _knock(host: str, port: int, name: str) -> None:
-    """Raise `CrewError` unless a Dask scheduler answers: Dask itself would wait without end.
+    """Raise `WorkerPoolError` unless a Dask scheduler answers: Dask itself would wait without end.
 
     It speaks first, and says among other things how it pickles.
     """
@@ -155,6 +159,6 @@ def _knock(host: str, port: int, name: str) -> None:
         pass
     except OSError as error:
         reason = error.strerror or str(error)
-        raise CrewError(f"there is no Dask scheduler at {name}: {reason}") from None
+        raise WorkerPoolError(f"there is no Dask scheduler at {name}: {reason}") from None
     if _GREETING not in said:
-        raise CrewError(f"nothing at {name} answers like a Dask scheduler without TLS")
+        raise WorkerPoolError(f"nothing at {name} answers like a Dask scheduler without TLS")

@@ -10,7 +10,7 @@ import threading
 from typing import Final
 
 from accordant_common.workers.identity import IDENTITY
-from accordant_common.workers.processes import Bench
+from accordant_common.workers.processes import JobProcesses
 
 _IDLE: Final = 30.0
 """Seconds after which processes end that nobody asks: who began the job may be gone."""
@@ -20,7 +20,7 @@ class _Kept:
     """The processes of one job here, and how many pieces they are at."""
 
     def __init__(self, job: bytes) -> None:
-        self.bench = Bench(job)
+        self.processes = JobProcesses(job)
         self.busy = 0
         self.timer: threading.Timer | None = None
 
@@ -39,7 +39,7 @@ def identity() -> str:
 
 
 def answer(wanted: str, name: str, job: bytes, piece: bytes, half: int) -> bytes | None:
-    """Return the answer to a piece of the job called `name`; see `Bench.ask`."""
+    """Return the answer to a piece of the job called `name`; see `JobProcesses.ask`."""
     if wanted != IDENTITY:
         raise OtherVersion(f"accordant {IDENTITY} in place of {wanted}")
     with _lock:
@@ -48,7 +48,7 @@ def answer(wanted: str, name: str, job: bytes, piece: bytes, half: int) -> bytes
         if kept.timer is not None:
             kept.timer.cancel()
     try:
-        return kept.bench.ask(piece, half)
+        return kept.processes.ask(piece, half)
     finally:
         with _lock:
             kept.busy -= 1
@@ -65,7 +65,7 @@ def dismiss(name: str) -> None:
     if kept is not None:
         if kept.timer is not None:
             kept.timer.cancel()
-        kept.bench.close()
+        kept.processes.close()
 
 
 def same(job: bytes) -> bytes:

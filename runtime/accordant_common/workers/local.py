@@ -1,4 +1,4 @@
-"""A crew of processes on this machine."""
+"""A pool of processes on this machine."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
-from accordant_common.workers.pool import Ask, Crew
-from accordant_common.workers.processes import Bench
+from accordant_common.workers.pool import Ask, WorkerPool
+from accordant_common.workers.processes import JobProcesses
 
 
-class Processes(Crew):
+class Processes(WorkerPool):
     """Some processes here, for each job anew."""
 
     def __init__(self, size: int) -> None:
@@ -19,10 +19,10 @@ class Processes(Crew):
     @contextmanager
     def employ(self, job: bytes) -> Iterator[Ask]:
         """Have processes that answer pieces of a pickled `Job`; they end with the block."""
-        bench = Bench(job)
+        processes = JobProcesses(job)
         threads = ThreadPoolExecutor(self.size + 1)  # each waits for one process
         try:
-            yield lambda piece, half: threads.submit(bench.ask, piece, half)
+            yield lambda piece, half: threads.submit(processes.ask, piece, half)
         finally:
-            bench.close()
+            processes.close()
             threads.shutdown(cancel_futures=True)

@@ -1,6 +1,6 @@
 """One way to hand out pieces of work, whoever does them.
 
-A `Job` is what the pieces have in common. Each process of a crew begins it once and then answers
+A `Job` is what the pieces have in common. Each process of a pool begins it once and then answers
 one piece after another. Pieces are taken from an iterator when there is somebody free for them, so
 whoever makes them can stop at what was found, and put into each what is known by then.
 """
@@ -31,8 +31,8 @@ _AHEAD: Final = 16
 """How many pieces are looked at for one that the free half may answer."""
 
 
-class CrewError(AccordantError):
-    """A crew that can't work; the message says why and what to do."""
+class WorkerPoolError(AccordantError):
+    """A pool that can't work; the message says why and what to do."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +51,7 @@ class Job(Generic[S, P, A]):
 class Piece(Generic[P]):
     """One piece of work.
 
-    `half`: which half of the crew may answer it, 0 or 1; None: anybody. In the two halves strings
+    `half`: which half of the pool may answer it, 0 or 1; None: anybody. In the two halves strings
     hash differently, so what depends on the order of a set comes out differently.
     """
 
@@ -67,10 +67,10 @@ class Lost:
 
 
 Ask: TypeAlias = Callable[[bytes, int], "Future[bytes | None]"]
-"""Have a piece answered by a half of the crew. None: the processes that tried it have ended."""
+"""Have a piece answered by a half of the pool. None: the processes that tried it have ended."""
 
 
-class Crew(ABC):
+class WorkerPool(ABC):
     """Processes that work, as many as `size` at a time."""
 
     size: int
@@ -80,7 +80,7 @@ class Crew(ABC):
         """Have processes that answer pieces of a pickled `Job`; they end with the block."""
 
     def settled(self, future: Future[bytes | None]) -> bytes | None:
-        """Return what came of a piece. Raises `CrewError`."""
+        """Return what came of a piece. Raises `WorkerPoolError`."""
         return future.result()
 
     def share(
@@ -95,8 +95,8 @@ class Crew(ABC):
 
         The next piece is taken in this thread, when somebody is free. `deadline`, of
         `time.monotonic`: what is not answered soon after it is lost. `halves`: some pieces are for
-        one half of the crew alone. When the generator is closed, no process is left behind.
-        Raises `CrewError`.
+        one half of the pool alone. When the generator is closed, no process is left behind.
+        Raises `WorkerPoolError`.
         """
         supply, ahead = iter(pieces), deque[Piece[P]]()
         free = [number % 2 for number in range(max(self.size, 2) if halves else self.size)]
@@ -120,6 +120,10 @@ class Crew(ABC):
                     answer = self.settled(future)
                     yield piece, Lost() if answer is None else pickle.loads(answer)
         yield from ((piece, Lost()) for piece, _ in working.values())
+
+
+Crew = WorkerPool  # its former name
+CrewError = WorkerPoolError
 
 
 def _next(ahead: deque[Piece[P]], supply: Iterator[Piece[P]], half: int) -> Piece[P] | None:

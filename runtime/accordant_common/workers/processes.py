@@ -15,7 +15,7 @@ _TRIES: Final = 2
 """How many processes try a piece before it is given up: one may end for a reason of its own."""
 
 
-class Bench:
+class JobProcesses:
     """Processes that answer pieces of a job. Any thread may ask."""
 
     def __init__(self, job: bytes) -> None:

@@ -33,6 +33,7 @@ from accordant_runtime.cluster.members import Membership
 from accordant_runtime.cluster.plan import Layout, configure, hold, member, write_view
 from accordant_runtime.cluster.process import NodeProcess
 from accordant_runtime.cluster.proxy import Link
+from accordant_runtime.cluster.status import ClusterEvent as ClusterEvent
 from accordant_runtime.cluster.status import Happening as Happening
 from accordant_runtime.cluster.status import NodeStatus as NodeStatus
 from accordant_runtime.cluster.status import Outcome as Outcome
@@ -91,7 +92,7 @@ class Cluster(Membership):
         store: str | None = None,
         environment: Mapping[str, str] | None = None,
         log_level: str = "info",
-        notice: Callable[[Happening], None] = lambda _: None,
+        notice: Callable[[ClusterEvent], None] = lambda _: None,
         apart: bool = False,
         shared: Mapping[str, object] | None = None,
         collect_outputs: bool | None = None,
@@ -127,7 +128,8 @@ class Cluster(Membership):
         self._links: dict[frozenset[NodeId], Link] = {}
         self._processes: dict[NodeId, NodeProcess] = {}
         self.versions = Versions(self, has_application=app is not None)
-        self.happenings: list[Happening] = []
+        self.events: list[ClusterEvent] = []
+        self.happenings = self.events  # its former name
         self.deaths: list[str] = []
         """Accounts of nodes that died by themselves, though nobody had asked for it."""
         self._module: Module | None = None
@@ -272,10 +274,10 @@ class Cluster(Membership):
 
     def note(self, text: str) -> None:
         """Put down that something happened."""
-        happening = Happening(time.time(), text)
-        self.happenings.append(happening)
-        del self.happenings[:-_REMEMBERED]
-        self._notice(happening)
+        event = ClusterEvent(time.time(), text)
+        self.events.append(event)
+        del self.events[:-_REMEMBERED]
+        self._notice(event)
 
     # --- nodes ---------------------------------------------------------------------------------
 
@@ -647,7 +649,7 @@ class Cluster(Membership):
                         async with asyncio.timeout(0.1):
                             await self._arrived.wait()
         except TimeoutError:
-            text = "\n".join(h.text for h in self.happenings[-10:])
+            text = "\n".join(h.text for h in self.events[-10:])
             raise TimeoutError(f"{overdue(f'{seconds:g} s', self.outputs)}\n{text}") from None
 
     async def sleep(self, seconds: float) -> None:

@@ -10,11 +10,14 @@ from accordant_runtime.contract import NodeId
 
 
 @dataclass(frozen=True, slots=True)
-class Happening:
+class ClusterEvent:
     """Something that happened to the cluster; `time` is in seconds since 1970."""
 
     time: float
     text: str
+
+
+Happening = ClusterEvent  # its former name
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,7 +13,7 @@ from rich.live import Live
 from rich.table import Table
 from rich.text import Text
 
-from accordant_runtime.cluster.cluster import Cluster, Happening, NodeStatus
+from accordant_runtime.cluster.cluster import Cluster, ClusterEvent, NodeStatus
 
 _REFRESH_SECONDS: Final = 0.5
 _SHOWN: Final = 6
@@ -86,14 +86,14 @@ def from_json(data: Iterable[Mapping[str, Any]]) -> list[NodeStatus]:
     ]
 
 
-def print_happening(happening: Happening) -> None:
+def print_happening(event: ClusterEvent) -> None:
     """Print what has happened as a line."""
-    print(happening_line(happening), flush=True)
+    print(happening_line(event), flush=True)
 
 
-def happening_line(happening: Happening) -> str:
+def happening_line(event: ClusterEvent) -> str:
     """Return what has happened with its time."""
-    return f"{time.strftime('%H:%M:%S', time.localtime(happening.time))} {happening.text}"
+    return f"{time.strftime('%H:%M:%S', time.localtime(event.time))} {event.text}"
 
 
 async def watch(cluster: Cluster, end: asyncio.Event) -> None:
@@ -101,7 +101,7 @@ async def watch(cluster: Cluster, end: asyncio.Event) -> None:
     with Live(console=Console(file=sys.stdout), auto_refresh=False) as live:
         while not end.is_set():
             statuses = await cluster.status()
-            last = [Text(happening_line(h), style="dim") for h in cluster.happenings[-_SHOWN:]]
+            last = [Text(happening_line(h), style="dim") for h in cluster.events[-_SHOWN:]]
             live.update(Group(table(statuses), Text(), *last), refresh=True)
             try:
                 async with asyncio.timeout(_REFRESH_SECONDS):

@@ -75,12 +75,15 @@ class ReplayError(AccordantError):
 
 
 @dataclass(frozen=True, slots=True)
-class Told:
+class StepOutput:
     """An output of a node in the step with that index."""
 
     index: int
     node: NodeId
     output: Message
+
+
+Told = StepOutput  # its former name
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +102,7 @@ class Replay:
     skipped: tuple[int, ...]
     ignored: tuple[int, ...]
     stopped: bool
-    outputs: tuple[Told, ...]
+    outputs: tuple[StepOutput, ...]
     records: tuple[Record, ...]
     nodes: Mapping[NodeId, Role | None]
     failed: FailedAssertion | None = None
@@ -126,7 +129,7 @@ def replay(
     taken: list[Entry] = []
     skipped: list[int] = []
     ignored: list[int] = []
-    outputs: list[Told] = []
+    outputs: list[StepOutput] = []
     records: list[Record] = []
     clocks = getattr(observer, "clocks", lambda _: False)
     if player.clocks:
@@ -187,7 +190,7 @@ def replay(
         matters = effects is not None or player.uses_up(step)
         if matters:
             taken.append(step)
-            outputs += [Told(index, *told) for told in player.told[len(outputs) :]]
+            outputs += [StepOutput(index, *told) for told in player.told[len(outputs) :]]
         records.append(Taken(index, step, None if effects is None else tuple(effects)))
         if observer is not None and observer.after(step, player.nodes[step.node].code, effects):
             stopped = True

@@ -61,7 +61,7 @@ from accordant_runtime.simulation.world import (
     START,
     TIMEOUT,
     Event,
-    Told,
+    TimedOutput,
     VirtualWorld,
 )
 from accordant_runtime.step import (
@@ -79,7 +79,9 @@ from accordant_runtime.step import (
     failed_assertion,
 )
 
-__all__ = ["Run", "Simulation", "SimulationError", "Told", "simulate"]
+__all__ = ["Run", "Simulation", "SimulationError", "TimedOutput", "Told", "simulate"]
+
+Told = TimedOutput  # its former name
 
 _PUT_OFF: Final = (10_000, 50_000)
 """How long an event waits that may not happen yet, in microseconds."""
@@ -109,7 +111,7 @@ class Run:
     steps: int
     ignored: int
     time: int
-    outputs: tuple[Told, ...]
+    outputs: tuple[TimedOutput, ...]
     faults: Mapping[str, int]
     records: tuple[Record, ...]
     schedule: Schedule
@@ -356,7 +358,7 @@ class Simulation:
             timeouts=timeouts,
         )
 
-    def _unpacked(self, told: Told) -> Told:
+    def _unpacked(self, told: TimedOutput) -> TimedOutput:
         output = self._boundary.unpack(told.output)
         return told if output is told.output else replace(told, output=output)
 

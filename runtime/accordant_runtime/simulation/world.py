@@ -45,7 +45,7 @@ For a request the last part is True if it has waited for a paused node.
 
 
 @dataclass(frozen=True, slots=True)
-class Told:
+class TimedOutput:
     """An output of a node at a virtual time in microseconds."""
 
     time: int
@@ -94,7 +94,7 @@ class VirtualWorld:
         self.now = 0
         self.stalled = 0  # the part of the time in which no node ran
         self.heap: list[Event] = []
-        self.outputs: list[Told] = []
+        self.outputs: list[TimedOutput] = []
         self.witness = witness
         self.counts = dict.fromkeys(
             ("lost", "duplicated", "delayed", "partitions", "cut", "crashes", "torn", "down"), 0
@@ -180,7 +180,7 @@ class VirtualWorld:
 
     def tell(self, node: Node, effect: Tell) -> None:
         """Add to the outputs."""
-        self.outputs.append(Told(self.now, node.id, effect.output))
+        self.outputs.append(TimedOutput(self.now, node.id, effect.output))
 
     def withhold(self, node: Node, effect: Tell) -> None:
         """Keep an output until the node is back, if outputs are stored."""
@@ -191,7 +191,7 @@ class VirtualWorld:
 
     def tell_again(self, node: Node) -> None:
         """Tell what a crash has kept from the application."""
-        self.outputs += [Told(self.now, node.id, output) for output in node.outbox]
+        self.outputs += [TimedOutput(self.now, node.id, output) for output in node.outbox]
         node.outbox.clear()
 
     def arm(self, node: Node, effect: Arm) -> None:
