@@ -10,7 +10,7 @@ when the node crashes in the step, and how a question gets its answer, is the sa
 - A question stands alone, and nothing has happened yet: the same step is taken again, with the
   answer.
 
-Which messages may be delivered is said in `network.py`, and which timers may fire in `node.py`.
+simulation/network.py says which messages may be delivered, and node.py which timers may fire.
 """
 
 from __future__ import annotations

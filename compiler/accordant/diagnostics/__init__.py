@@ -1,4 +1,4 @@
-"""Source places and diagnostics: the bottom room, which knows no other."""
+"""Source locations and diagnostics. This package imports no other."""
 
 from accordant.diagnostics.catalogue import Code
 from accordant.diagnostics.diagnostic import Diagnostic, Diagnostics, Label, Severity, SpecError

@@ -1,6 +1,6 @@
 """Layouts: how values of the language lie in the model's symbols.
 
-A variable of any type is a bundle of symbols. The layout says which, and so lets other rooms
+A variable of any type is a bundle of symbols. The layout says which, and so lets other packages
 turn the variables of a running node into a structure, and a structure into the spec's words,
 without knowing how lowering chose the symbols.
 

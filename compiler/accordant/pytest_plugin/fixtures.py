@@ -1,6 +1,6 @@
 """The plugin for pytest: specs as tests, and tests of a user's own spec on clusters.
 
-With `pytest --accordant` each claim of each spec is a test (`collected.py`). For tests that someone
+With `pytest --accordant` each claim of each spec is a test (collection.py). For tests that someone
 writes there are fixtures, with which they run on a real cluster, on the simulator, or both.
 
     def test_tea(accordant):

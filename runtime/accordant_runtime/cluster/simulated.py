@@ -3,7 +3,7 @@
 Nothing happens but while the test waits: `request`, `until` and `sleep` take events from a heap
 as they come in virtual time. Equal seeds and equal calls give equal runs. Messages are late by
 chance, and lost where a partition or a crash loses them; further faults are those of
-`simulator.py`, which is made for many runs and not to be driven.
+simulation/simulator.py, which is made for many runs and not to be driven.
 
 On fifo and reliable links, messages wait out partitions and crashes. Clocks start and drift as the
 seed decides.

@@ -1,4 +1,4 @@
-"""Logs: JSON lines on standard error, one a happening, each bound to its node.
+"""Logs: JSON lines on standard error, one per event, each bound to its node.
 
 A line that cannot be written is lost, and nothing else: the disk that has the log may be full, or
 whoever reads it may have gone.
