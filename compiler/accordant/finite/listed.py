@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 from accordant.finite.normal import Normalizer
+from accordant.model.membership import mentioned
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Model, QuorumLayout
-from accordant.model.term import Sort, Term
+from accordant.model.term import Sort
 
 
 def listed(model: Model) -> tuple[QuorumLayout, ...]:
@@ -15,19 +14,10 @@ def listed(model: Model) -> tuple[QuorumLayout, ...]:
     if all(quorum.met is None for quorum in model.quorums):
         return ()
     spoken: set[Sort] = set()
-    for formula in _formulas(model):
+    for formula in mentioned(model):
         normalizer = Normalizer(counting=True)
         normal = normalizer.term(formula)
         assert normalizer.counts is not None
         for term in (normal, *(f for count in normalizer.counts.values() for f in count.formulas)):
             spoken.update(variable.sort for variable in bound_variables(term))
     return tuple(q for q in model.quorums if q.met is not None and q.sort in spoken)
-
-
-def _formulas(model: Model) -> Iterator[Term]:
-    yield from (p.formula for p in model.properties)
-    for action in model.actions:
-        yield action.guard
-        yield from (content.formula for content in action.contents)
-        yield from (update.value for update in action.updates)
-        yield from (assertion.formula for assertion in action.assertions)

@@ -17,7 +17,7 @@ from accordant.lower.expressions import Scope
 from accordant.lower.storage import Storage
 from accordant.lower.values import Names, all_equal
 from accordant.model.forms import rename, transform
-from accordant.model.history import with_history
+from accordant.model.history import after_updates, with_history
 from accordant.model.substitute import exists_conjunction, substitute
 from accordant.model.system import Action, Effect, Elements, Model, Update
 from accordant.model.tags import padded
@@ -90,14 +90,7 @@ def unused_names(*actions: Action) -> Names:
 def _after(formula: Term, action: Action, names: Names) -> Term:
     """Return a formula about the state after a step, in terms of the state before it."""
     updates = {update.symbol: update for update in action.updates}
-
-    def value(atom: Apply) -> Term:
-        if (update := updates.get(atom.symbol)) is None:
-            return atom
-        given = dict(zip(update.formals, atom.arguments, strict=True))
-        return rename(update.value, names.again, given)
-
-    return transform(rename(formula, names.again, {}), value)
+    return after_updates(rename(formula, names.again, {}), updates, names)
 
 
 def _step(storage: Storage, held: Symbol, formula: Term, action: Action) -> Update | None:

@@ -95,7 +95,7 @@ def with_history(
         )
     names = Names()
     own, body = _apart(formals, body, names)
-    initial = Update(symbol, own, _after(body, {u.symbol: u for u in model.initial}, names))
+    initial = Update(symbol, own, after_updates(body, {u.symbol: u for u in model.initial}, names))
     recorded = forall(own, implication(body, Apply(symbol, own)))
     shapes = [Leaf(formal.sort) for formal in formals] if shapes is None else shapes
     stored: Stored = StoredLeaf(symbol)
@@ -124,7 +124,7 @@ def _apart(formals: Sequence[Var], body: Term, names: Names) -> tuple[tuple[Var,
     return own, rename(body, names.again, dict(zip(formals, own, strict=True)))
 
 
-def _after(formula: Term, updates: Mapping[Symbol, Update], names: Names) -> Term:
+def after_updates(formula: Term, updates: Mapping[Symbol, Update], names: Names) -> Term:
     """Return a formula about the state after some updates, in terms of the state before."""
 
     def value(atom: Apply) -> Term:
@@ -166,7 +166,7 @@ class _Step:
                 new = [self.gain(part, free) if self._changes(part) else part for part in parts]
                 after = self._simplified(conjunction(new))
             case _:
-                after = self._simplified(_after(formula, self._updates, self._names))
+                after = self._simplified(after_updates(formula, self._updates, self._names))
         before = {*conjuncts(self._simplified(formula))}
         cases = after.operands if isinstance(after, Or) else (after,)
         return disjunction(case for case in cases if not before <= {*conjuncts(case)})
