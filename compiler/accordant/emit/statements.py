@@ -20,7 +20,6 @@ from accordant.emit.sets import holds_sets, in_order
 from accordant.emit.simplify import (
     Statements,
     asks,
-    conjuncts,
     executable,
     expressions_in,
     locals_in,
@@ -40,7 +39,7 @@ from accordant.typecheck.types import (
     UnionType,
     components,
 )
-from accordant.typecheck.walk import all_statements, bindings
+from accordant.typecheck.walk import all_statements, bindings, conjuncts
 
 
 class Body(Conditions):
@@ -227,24 +226,8 @@ class Body(Conditions):
                 return f"Arm({self.names.timer(timer)}({texts(arguments)}), {low}, {high}{idle})"
             case checked.Disarm(timer=timer, arguments=arguments):
                 return f"Disarm({self.names.timer(timer)}({texts(arguments)}))"
-            case (
-                checked.Perform()
-                | checked.Assign()
-                | checked.Clear()
-                | checked.If()
-                | checked.Let()
-                | checked.For()
-                | checked.Become()
-                | checked.PickFrom()
-                | checked.PickAbove()
-                | checked.Require()
-                | checked.Assert()
-                | checked.Assume()
-                | checked.Linearize()
-            ):
-                raise AssertionError(f"{type(statement).__name__} is not an effect")
             case _:
-                assert_never(statement)
+                raise AssertionError(f"{type(statement).__name__} is not an effect")
 
     # --- statements ---
 

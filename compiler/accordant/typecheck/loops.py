@@ -317,28 +317,9 @@ def _writes(
                     )
             case checked.For(body=inner):
                 found += _writes(inner, _union(names, _names(statement)), diagnostics)
-            case (
-                checked.Perform()
-                | checked.Clear()
-                | checked.If()
-                | checked.Let()
-                | checked.Send()
-                | checked.Broadcast()
-                | checked.Become()
-                | checked.Emit()
-                | checked.PickFrom()
-                | checked.PickAbove()
-                | checked.Arm()
-                | checked.Disarm()
-                | checked.Require()
-                | checked.Assert()
-                | checked.Assume()
-                | checked.Linearize()
-            ):
+            case _:
                 for block in walk.inner_blocks(statement):
                     found += _writes(block, names, diagnostics)
-            case _:
-                assert_never(statement)
     return found
 
 
@@ -473,13 +454,10 @@ def _reads_come_first(
 
 def _entry(read: checked.Expression) -> _Entry | None:
     """Return the variable and the keys that an expression reads."""
-    keys: list[checked.Expression] = []
-    while isinstance(read, checked.Lookup):
-        keys.insert(0, read.key)
-        read = read.map
+    read, keys = walk.lookups(read)
     if not isinstance(read, checked.Read):
         return None
-    return read.variable.role, read.variable.name, tuple(keys)
+    return read.variable.role, read.variable.name, keys
 
 
 def _report(

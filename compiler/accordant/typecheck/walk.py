@@ -6,119 +6,31 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, TypeVar, assert_never, cast, get_args
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import astuple
 
 from accordant.typecheck import checked
 
 _T = TypeVar("_T")
-_CODE: Final = frozenset(
-    {*get_args(checked.Statement), *get_args(checked.Expression), checked.Branch, checked.Range}
-)
+_EXPRESSIONS: Final = frozenset(get_args(checked.Expression))
+_CODE: Final = _EXPRESSIONS | {*get_args(checked.Statement), checked.Branch, checked.Range}
 
 
-def parts(node: checked.Expression) -> tuple[checked.Expression, ...]:
-    """Return the expressions directly inside `node`, left to right.
+def parts(node: checked.Expression | checked.Statement) -> tuple[checked.Expression, ...]:
+    """Return the expressions directly inside `node`, in the order of its fields.
 
-    No pattern here captures them: for each that does mypy compares all kinds of expressions.
+    The domains of its ranges count, and so do the conditions of all arms of an `if`. The statements
+    inside a statement do not, nor do the bodies of the declarations that a node refers to.
     """
-    match node:
-        case (
-            checked.Local()
-            | checked.SelfNode()
-            | checked.SingleNode()
-            | checked.BoolValue()
-            | checked.EnumValue()
-            | checked.Zero()
-            | checked.NoneValue()
-            | checked.IntValue()
-            | checked.IntName()
-            | checked.Every()
-            | checked.EmptyMap()
-        ):
-            return ()
-        case checked.Read():
-            return () if node.node is None else (node.node,)
-        case checked.SomeValue():
-            return (node.content,)
-        case checked.TupleValue() | checked.RecordValue() | checked.UnionValue():
-            return node.parts
-        case checked.SetValue() | checked.ListValue():
-            return node.elements
-        case checked.Changed():
-            return (node.set, node.value)
-        case checked.Comprehension():
-            return (node.condition,)
-        case checked.FieldOf() | checked.OwnerOf() | checked.Neighbour():
-            return (node.subject,)
-        case checked.Lookup():
-            return (node.map, node.key)
-        case checked.Not():
-            return (node.operand,)
-        case checked.Logical() | checked.Compare() | checked.Arithmetic() | checked.Extremum():
-            return (node.left, node.right)
-        case checked.Member():
-            return (node.element, node.set)
-        case checked.Includes():
-            return (node.set,) if node.base is None else (node.set, node.base)
-        case checked.QuorumOf():
-            return (node.quorum, node.base)
-        case checked.Size():
-            return (node.set,)
-        case checked.Conditional():
-            return (node.condition, node.then, node.otherwise)
-        case checked.Best():
-            return tuple(part for part in (node.set, node.key, node.default) if part is not None)
-        case checked.Sum() | checked.SetOf():
-            inner = (*(one.domain for one in node.ranges), node.condition, node.element)
-            return tuple(part for part in inner if part is not None)
-        case checked.InState() | checked.InPhase() | checked.IsFaulty() | checked.Now():
-            return (node.node,)
-        case checked.IsSome() | checked.Match() | checked.IsCase() | checked.Content():
-            return (node.subject,)
-        case checked.Quantified():
-            return (node.body,)
-        case checked.QuantifiedIn():
-            return (node.domain, node.body)
-        case checked.Sent():
-            return tuple(
-                part for part in (*node.arguments, node.sender, node.receiver) if part is not None
-            )
-        case checked.Recalled():
-            return node.events
-        case checked.Pending():
-            return (node.event,)
-        case checked.Ahead():
-            return (node.first, node.second)
-        case checked.PendingSum():
-            inner = (node.event, node.condition, node.element)
-            return tuple(part for part in inner if part is not None)
-        case checked.Deadline():
-            return (node.node, *node.arguments)
-        case checked.Operation():
-            return tuple(part for part in (*node.arguments, node.node) if part is not None)
-        case checked.CallDefinition() | checked.AskValue():
-            return node.arguments
-        case checked.Call():
-            return (*node.arguments, node.value)
-        case checked.Concat() | checked.IsPrefix():
-            return (node.left, node.right)
-        case checked.Length():
-            return (node.list,)
-        case checked.Element():
-            return (node.list, node.index)
-        case checked.Slice():
-            return tuple(part for part in (node.list, node.start, node.stop) if part is not None)
-        case checked.Interval():
-            return (node.start, node.stop)
-        case checked.ListOf() | checked.MapOf():
-            inner = (node.each.domain, node.condition, node.element)
-            return tuple(part for part in inner if part is not None)
-        case checked.Updated():
-            return (node.subject, node.key, node.value)
-        case checked.Survives():
-            return (node.crashes,)
-        case _:
-            assert_never(node)
+    found = []
+    for field in astuple(node):
+        for part in field if type(field) is tuple else (field,):
+            if type(part) is checked.Range and type(node) is not checked.Best:  # that has `set`
+                part = part.domain
+            elif type(part) is checked.Branch:
+                part = part.condition
+            if type(part) in _EXPRESSIONS:
+                found.append(part)
+    return tuple(found)
 
 
 def everything(node: checked.Expression) -> Iterator[checked.Expression]:
@@ -131,43 +43,8 @@ def everything(node: checked.Expression) -> Iterator[checked.Expression]:
 
 
 def own_expressions(statement: checked.Statement) -> tuple[checked.Expression, ...]:
-    """Return the expressions of a statement itself, not those of the statements inside it.
-
-    The conditions of all arms of an `if` count as its own.
-    """
-    match statement:
-        case checked.Assign():
-            return (*statement.keys, statement.value)
-        case checked.Clear():
-            return (statement.condition,)
-        case checked.If():
-            return tuple(branch.condition for branch in statement.branches)
-        case checked.Let():
-            return (statement.value,)
-        case checked.For():
-            return (statement.domain,)
-        case checked.Send():
-            return (*statement.arguments, statement.receiver)
-        case (
-            checked.Broadcast()
-            | checked.Emit()
-            | checked.Arm()
-            | checked.Disarm()
-            | checked.Perform()
-        ):
-            return statement.arguments
-        case checked.Become():
-            return ()
-        case checked.PickFrom(domain=domain, condition=condition):
-            return (domain,) if condition is None else (domain, condition)
-        case checked.PickAbove(bounds=bounds, owner=owner):
-            return bounds if owner is None else (*bounds, owner)
-        case checked.Require() | checked.Assert() | checked.Assume():
-            return (statement.condition,)
-        case checked.Linearize():
-            return (statement.operation,)
-        case _:
-            assert_never(statement)
+    """Return the expressions of a statement itself, not those of the statements inside it."""
+    return parts(statement)
 
 
 def inner_blocks(statement: checked.Statement) -> tuple[tuple[checked.Statement, ...], ...]:
@@ -221,13 +98,33 @@ def all_statements(body: tuple[checked.Statement, ...]) -> Iterator[checked.Stat
             yield from all_statements(block)
 
 
+def with_fields(node: _T, change: Callable[[Any], Any]) -> _T:
+    """Return a copy of a node with a function applied to each of its fields."""
+    return type(node)(*map(change, astuple(cast(Struct, node))))
+
+
+def mapped(root: _T, rule: Callable[[Any], Any]) -> _T:
+    """Apply a rule to each node but types, bottom up, also within definitions and functions."""
+    done: dict[int, Any] = {}
+
+    def visit(node: Any) -> Any:
+        if isinstance(node, tuple):
+            return tuple(map(visit, node))
+        if not isinstance(node, Struct) or type(node).__module__ != checked.__name__:
+            return node
+        if id(node) not in done:
+            done[id(node)] = rule(with_fields(node, visit))
+        return done[id(node)]
+
+    return cast(_T, visit(root))
+
+
 def rewritten(node: _T, rule: Callable[[Any], Any]) -> _T:
     """Apply a rule to each statement, block and expression, bottom up."""
     if isinstance(node, tuple):
         return cast(_T, rule(tuple(rewritten(part, rule) for part in node)))
     if isinstance(node, Struct) and type(node) in _CODE:
-        fields = {name: rewritten(getattr(node, name), rule) for name in node.__struct_fields__}
-        return cast(_T, rule(replace(node, **fields)))
+        return cast(_T, rule(with_fields(node, lambda part: rewritten(part, rule))))
     return node
 
 
@@ -298,9 +195,24 @@ def _renamed(node: Any, old: checked.Binding, new: checked.Binding) -> Any:
     if isinstance(node, tuple):
         return tuple(_renamed(part, old, new) for part in node)
     if isinstance(node, Struct) and type(node) in (*_CODE, *get_args(checked.Pattern)):
-        fields = {name: _renamed(getattr(node, name), old, new) for name in node.__struct_fields__}
-        return replace(node, **fields)
+        return with_fields(node, lambda part: _renamed(part, old, new))
     return node
+
+
+def conjuncts(node: checked.Expression) -> tuple[checked.Expression, ...]:
+    """Return the parts of a condition between its outermost `and`s."""
+    if isinstance(node, checked.Logical) and node.operator == "and":
+        return conjuncts(node.left) + conjuncts(node.right)
+    return (node,)
+
+
+def lookups(node: checked.Expression) -> tuple[checked.Expression, tuple[checked.Expression, ...]]:
+    """Return `m` and the keys of `m[k][l]…`; of another expression, itself and no keys."""
+    keys: tuple[checked.Expression, ...] = ()
+    while isinstance(node, checked.Lookup):
+        keys = (node.key, *keys)
+        node = node.map
+    return node, keys
 
 
 def steps(node: checked.Expression) -> tuple[checked.Expression, list[checked.Neighbour]]:

@@ -8,10 +8,9 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
-from accordant.typecheck import checked, walk
-from accordant.upgrade import terms
+from accordant.typecheck import checked, terms, walk
 from accordant.upgrade.pairing import Place
-from accordant.upgrade.translation import owner_of, signature_of
+from accordant.upgrade.renaming import owner_of, signature_of
 
 _T = TypeVar("_T")
 
@@ -36,7 +35,7 @@ def canonical(root: _T) -> _T:
             return node.body
         return node.value if isinstance(node, checked.Call) else node
 
-    return terms.mapped(terms.mapped(root, inlined), rule)
+    return walk.mapped(walk.mapped(root, inlined), rule)
 
 
 def _without_ghosts(handler: checked.Handler, ghosts: Collection[Place]) -> checked.Handler:

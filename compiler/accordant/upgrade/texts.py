@@ -23,10 +23,9 @@ from accordant.typecheck.mode import Mode
 from accordant.typecheck.neighbours import check_handler_counting
 from accordant.typecheck.protocol import vocabulary
 from accordant.typecheck.statements import Statements
-from accordant.upgrade import terms
 from accordant.upgrade.extension import named_types
 from accordant.upgrade.pairing import Place, is_stored, state_variable
-from accordant.upgrade.translation import OTHER, owner_of
+from accordant.upgrade.renaming import OTHER, owner_of
 
 Block = tuple[checked.Statement, ...]
 
@@ -86,7 +85,7 @@ def migration(
         value = Expressions(earlier, scope, mode, own).container(argument)
         if len(errors.items) == mark:
             _check_reads(value, source.protocol, own, errors)
-        return value if len(errors.items) > mark else embed(terms.mapped(value, _marked))
+        return value if len(errors.items) > mark else embed(walk.mapped(value, _marked))
 
     symbols.earlier = old
     code = Expressions(symbols, symbols.scope(own), Mode.CODE, role)

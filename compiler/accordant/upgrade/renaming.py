@@ -10,9 +10,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, types, walk
+from accordant.typecheck import checked, terms, types, walk
 from accordant.typecheck.checked import Expression
-from accordant.upgrade import terms
 from accordant.upgrade.extension import Extension
 from accordant.upgrade.result import incompatible
 
@@ -66,8 +65,7 @@ class Translation:
                 return node if self.extension is None else self.extension.image(node)  # type: ignore[arg-type]  # its module tells its kind
             if id(node) not in done:
                 done[id(node)] = self._declared(node) or self._rule(
-                    node,
-                    replace(node, **{n: visit(getattr(node, n)) for n in node.__struct_fields__}),
+                    node, walk.with_fields(node, visit)
                 )
             return done[id(node)]
 
@@ -109,7 +107,7 @@ class Translation:
                 return self.become(role, part.state, part.span)
             return part
 
-        return terms.mapped(node, rule) if role in self.states else node
+        return walk.mapped(node, rule) if role in self.states else node
 
     def _rule(self, old: Any, node: Any) -> Any:
         """Finish a node whose parts are translated."""
