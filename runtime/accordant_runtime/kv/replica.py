@@ -1,0 +1,16 @@
+"""`replicated.replica` with the store's snapshot format."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from accordant_runtime.kv import snapshots
+from accordant_runtime.kv.machine import Machine
+from accordant_runtime.replicated import replica
+
+
+class Replica(replica.Replica[Machine]):
+    """Takes the arguments of its base class, except `snapshots`."""
+
+    def __init__(self, *arguments: Any, **named: Any) -> None:
+        super().__init__(*arguments, **{"snapshots": snapshots, **named})
