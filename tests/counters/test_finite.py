@@ -15,7 +15,7 @@ from accordant.model.term import Sort, Symbol
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import TRUE_LITERAL
 from accordant.modelcheck.scope import Scope
-from accordant.prove.bounded import find_structure
+from accordant.prove.finite_models import find_structure
 from accordant.prove.fragment import alternations
 from accordant.prove.obligations import obligations
 from accordant.prove.relational import relationalise

@@ -10,7 +10,8 @@ from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.bmc.unrolling import Unrolling
 from accordant.modelcheck.replay import take
 from accordant.modelcheck.scope import Scope
-from accordant.prove.counterexample import Context, CounterexampleFinder, minimise, refutes
+from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
+from accordant.prove.finite_models import minimise
 from accordant.verdict import Counterexample, Obligation, Step
 
 from tests.compiling import model_of

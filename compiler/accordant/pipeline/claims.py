@@ -513,8 +513,7 @@ class _Verification:
             return None
         if has_computed_values(self.model):  # `finder` has asked Z3 already
             return None
-        from accordant.prove.bounded import find_structure  # loads Z3, which is seldom needed here
-        from accordant.prove.counterexample import from_encoded, minimise
+        from accordant.prove.finite_models import find_structure, from_encoded, minimise  # loads Z3
 
         state = find_structure(self.work, answer.task, seconds=seconds, seed=self.options.seed)
         if state is None:

@@ -14,9 +14,9 @@ is checked by the evaluator before it is returned. With integers the solver is Z
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from msgspec import structs
@@ -25,13 +25,11 @@ from pysat.card import CardEnc, EncType
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import has_computed_values, is_keyed
-from accordant.finite.smaller import without_elements
-from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import apply, machine
-from accordant.model.sorts import EnumSort
+from accordant.finite.structure import Structure
+from accordant.finite.successors import machine
 from accordant.model.system import Axiom, Model, Property
 from accordant.model.tags import padding_invariants
-from accordant.model.term import BOOL, Symbol, Term, Var
+from accordant.model.term import BOOL, Term
 from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.unrolling import Unrolling
@@ -99,7 +97,9 @@ def refutes(context: Context, obligation: Obligation, found: Counterexample) -> 
     )
 
 
-def _confirmed(context: Context, obligation: Obligation, found: Counterexample) -> Counterexample:
+def confirmed_counterexample(
+    context: Context, obligation: Obligation, found: Counterexample
+) -> Counterexample:
     """Return a finished counterexample, after the reference evaluator has checked it too."""
     arguments = None
     if found.step is None:
@@ -178,7 +178,7 @@ class CounterexampleFinder:
                 # The evaluator counts things: it knows of larger quorums that this state lacks.
                 return None
             raise ReplayError(f"a counterexample to {obligation.name} does not replay")
-        return _confirmed(
+        return confirmed_counterexample(
             self.context, obligation, structs.replace(found, real=not scope.free_quorums)
         )
 
@@ -398,118 +398,3 @@ class _Question:
             raise ReplayError(f"{instance.action.name} is not enabled in the evaluator")
         step, after = taken
         return Counterexample(before, step, None if self._obligation.kind == "assertion" else after)
-
-
-# --- structures from elsewhere ------------------------------------------------------------------
-
-
-def minimise(
-    context: Context, obligation: Obligation, found: Counterexample, seconds: float = 5.0
-) -> Counterexample:
-    """Return a smaller counterexample inside `found`, one that the evaluator agrees with.
-
-    For structures of a quantified solver, which can be large. `found` must refute the
-    obligation. Elements that the step does not mention are removed one by one, then rows of
-    mutable relations, as long as the rest still refutes the obligation.
-    """
-    deadline = Deadline(seconds)
-
-    def attempt(before: Structure) -> Counterexample | None:
-        step = found.step
-        after = None
-        if obligation.kind == "preserved":
-            assert step is not None
-            after = apply(context.model, step.action, before, step.arguments)
-        candidate = Counterexample(before, step, after)
-        return candidate if refutes(context, obligation, candidate) else None
-
-    best = found
-    if obligation.kind == "initial":
-        return _confirmed(context, obligation, best)
-    progress = True
-    while progress and deadline.remaining > 0:
-        progress = False
-        for before in _without_element(context.model, best):
-            if deadline.remaining <= 0:
-                break
-            smaller = attempt(before)
-            if smaller is not None:
-                best, progress = smaller, True
-                break
-    relations = [s for s in context.model.symbols if s.mutable and s.result == BOOL]
-    for symbol in sorted(relations, key=lambda s: -len(found.before.relations[s])):
-        best = _with_fewer_rows(best, symbol, attempt, deadline)
-    return _confirmed(context, obligation, best)
-
-
-def _with_fewer_rows(
-    best: Counterexample,
-    symbol: Symbol,
-    attempt: Callable[[Structure], Counterexample | None],
-    deadline: Deadline,
-) -> Counterexample:
-    """Leave out rows of one relation: all, then halves of what is left, down to single ones."""
-    rows = sorted(best.before.relations[symbol], key=repr)
-    size = len(rows)
-    while size:
-        start = 0
-        while start < len(rows) and deadline.remaining > 0:
-            rest = rows[:start] + rows[start + size :]
-            relations = {**best.before.relations, symbol: frozenset(rest)}
-            smaller = attempt(replace(best.before, relations=relations))
-            if smaller is None:
-                start += size
-            else:
-                best, rows = smaller, rest
-        size //= 2
-    return best
-
-
-def _without_element(model: Model, found: Counterexample) -> Iterator[Structure]:
-    before = found.before
-    used = set()
-    if found.step is not None:
-        used = {(v.sort, element) for v, element in found.step.arguments.items()}
-    for declaration in model.sorts:
-        sort, carrier = declaration.sort, before.carriers[declaration.sort]
-        if isinstance(declaration, EnumSort) or len(carrier) == 1:
-            continue
-        removable = carrier[1:] if sort in model.orders else carrier
-        if sort in model.counters:
-            removable = carrier[-1:]  # a counter has no gaps
-        for gone in reversed(removable):
-            if (sort, gone) in used:
-                continue
-            yield without_elements(before, sort, (gone,))
-
-
-def from_encoded(
-    context: Context, obligation: Obligation, state: Structure, arguments: Mapping[Var, Value]
-) -> Counterexample | None:
-    """Return what a state of the encoded model says of the model itself.
-
-    None if it does not refute the obligation there. Functions that the encoding turned into
-    relations are functions again; `arguments` are those of the encoded action.
-    """
-    encoded = {symbol.name: rows for symbol, rows in state.relations.items()}
-    functions = {symbol.name: rows for symbol, rows in state.functions.items()}
-    before = Structure(
-        state.carriers,
-        {s: encoded[s.name] for s in context.model.symbols if s.result == BOOL},
-        {
-            s: functions[s.name]
-            if s.name in functions
-            else {row[:-1]: row[-1] for row in encoded[s.name]}
-            for s in context.model.symbols
-            if s.result != BOOL
-        },
-    )
-    action, step, after = obligation.action, None, None
-    if action is not None:
-        step = Step(action, {variable: arguments[variable] for variable in action.parameters})
-        taken = take(context.model, before, step)
-        if taken is None:
-            return None
-        step, after = taken
-    found = Counterexample(before, step, None if obligation.kind == "assertion" else after)
-    return found if refutes(context, obligation, found) else None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 
 from accordant.finite.evaluate import evaluate
-from accordant.prove.bounded import find_structure
+from accordant.prove.finite_models import find_structure
 from accordant.prove.obligations import Obligations, Task, obligations
 from accordant.prove.relational import relationalise
 

@@ -6,7 +6,7 @@ is raised until there is an answer; then each sort is made smaller by itself. Fu
 here: in a finite state that costs nothing, and it tells a real failure from one in a state
 that has no value for a function.
 
-It is the fallback for the grounded search, which asks for less general sizes and is faster.
+It is the fallback for `counterexample`, which is faster but tries few combinations of sizes.
 """
 
 from __future__ import annotations
@@ -14,17 +14,24 @@ from __future__ import annotations
 import itertools
 import math
 import time
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, replace
 from typing import Any
 
 import z3
 
+from accordant.deadline import Deadline
+from accordant.finite.smaller import without_elements
 from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.successors import apply
 from accordant.model.sorts import DeclaredSort, EnumSort, OrderedSort
+from accordant.model.system import Model
 from accordant.model.term import BOOL, Apply, Sort, Symbol, Var, exists, forall
+from accordant.modelcheck.replay import take
+from accordant.prove.counterexample import Context, confirmed_counterexample, refutes
 from accordant.prove.obligations import Obligations, Task
 from accordant.prove.translate import Translator
+from accordant.verdict import Counterexample, Obligation, Step
 
 _READING = 10.0
 """Seconds for reading a state, row by row; a message of many fields has very many rows."""
@@ -195,3 +202,118 @@ def _total(symbol: Symbol) -> Any:
     """Return the formula that the function behind a functional relation is total."""
     columns = tuple(Var(f"x{number}", sort) for number, sort in enumerate(symbol.arguments))
     return forall(columns[:-1], exists(columns[-1:], Apply(symbol, columns)))
+
+
+# --- from a state to a counterexample -------------------------------------------------------------
+
+
+def minimise(
+    context: Context, obligation: Obligation, found: Counterexample, seconds: float = 5.0
+) -> Counterexample:
+    """Return a smaller counterexample inside `found`, one that the evaluator agrees with.
+
+    For structures of a quantified solver, which can be large. `found` must refute the
+    obligation. Elements that the step does not mention are removed one by one, then rows of
+    mutable relations, as long as the rest still refutes the obligation.
+    """
+    deadline = Deadline(seconds)
+
+    def attempt(before: Structure) -> Counterexample | None:
+        step = found.step
+        after = None
+        if obligation.kind == "preserved":
+            assert step is not None
+            after = apply(context.model, step.action, before, step.arguments)
+        candidate = Counterexample(before, step, after)
+        return candidate if refutes(context, obligation, candidate) else None
+
+    best = found
+    if obligation.kind == "initial":
+        return confirmed_counterexample(context, obligation, best)
+    progress = True
+    while progress and deadline.remaining > 0:
+        progress = False
+        for before in _without_element(context.model, best):
+            if deadline.remaining <= 0:
+                break
+            smaller = attempt(before)
+            if smaller is not None:
+                best, progress = smaller, True
+                break
+    relations = [s for s in context.model.symbols if s.mutable and s.result == BOOL]
+    for symbol in sorted(relations, key=lambda s: -len(found.before.relations[s])):
+        best = _with_fewer_rows(best, symbol, attempt, deadline)
+    return confirmed_counterexample(context, obligation, best)
+
+
+def _with_fewer_rows(
+    best: Counterexample,
+    symbol: Symbol,
+    attempt: Callable[[Structure], Counterexample | None],
+    deadline: Deadline,
+) -> Counterexample:
+    """Leave out rows of one relation: all, then halves of what is left, down to single ones."""
+    rows = sorted(best.before.relations[symbol], key=repr)
+    size = len(rows)
+    while size:
+        start = 0
+        while start < len(rows) and deadline.remaining > 0:
+            rest = rows[:start] + rows[start + size :]
+            relations = {**best.before.relations, symbol: frozenset(rest)}
+            smaller = attempt(replace(best.before, relations=relations))
+            if smaller is None:
+                start += size
+            else:
+                best, rows = smaller, rest
+        size //= 2
+    return best
+
+
+def _without_element(model: Model, found: Counterexample) -> Iterator[Structure]:
+    before = found.before
+    used = set()
+    if found.step is not None:
+        used = {(v.sort, element) for v, element in found.step.arguments.items()}
+    for declaration in model.sorts:
+        sort, carrier = declaration.sort, before.carriers[declaration.sort]
+        if isinstance(declaration, EnumSort) or len(carrier) == 1:
+            continue
+        removable = carrier[1:] if sort in model.orders else carrier
+        if sort in model.counters:
+            removable = carrier[-1:]  # a counter has no gaps
+        for gone in reversed(removable):
+            if (sort, gone) in used:
+                continue
+            yield without_elements(before, sort, (gone,))
+
+
+def from_encoded(
+    context: Context, obligation: Obligation, state: Structure, arguments: Mapping[Var, Value]
+) -> Counterexample | None:
+    """Return what a state of the encoded model says of the model itself.
+
+    None if it does not refute the obligation there. Functions that the encoding turned into
+    relations are functions again; `arguments` are those of the encoded action.
+    """
+    encoded = {symbol.name: rows for symbol, rows in state.relations.items()}
+    functions = {symbol.name: rows for symbol, rows in state.functions.items()}
+    before = Structure(
+        state.carriers,
+        {s: encoded[s.name] for s in context.model.symbols if s.result == BOOL},
+        {
+            s: functions[s.name]
+            if s.name in functions
+            else {row[:-1]: row[-1] for row in encoded[s.name]}
+            for s in context.model.symbols
+            if s.result != BOOL
+        },
+    )
+    action, step, after = obligation.action, None, None
+    if action is not None:
+        step = Step(action, {variable: arguments[variable] for variable in action.parameters})
+        taken = take(context.model, before, step)
+        if taken is None:
+            return None
+        step, after = taken
+    found = Counterexample(before, step, None if obligation.kind == "assertion" else after)
+    return found if refutes(context, obligation, found) else None
