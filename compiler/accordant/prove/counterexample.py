@@ -1,23 +1,22 @@
 """Counterexamples to induction: a small state from which one step breaks a property.
 
-The obligation that a prover could not discharge is asked again over small carriers, where a
-state is total and a SAT solver answers at once: all hypotheses hold before, one instance of
-the action is taken, and the goal fails after. Sizes grow until there is an answer, then are
-lowered sort by sort; then facts that are not needed are dropped one by one, values of
-variables going back to their initial ones. Quorums are real node sets; if there is no answer
-with those, they are abstract ones of which only the proved facts are known.
+An obligation that is not proved is asked again in the finite instances of `induction_scopes`: all
+hypotheses hold before, the action is taken, and the goal fails after. The first instance with a
+solution is made smaller sort by sort, and then its state is brought near the initial one. Quorums
+are real sets of nodes; in the last instances they are abstract, and only the proved facts hold.
 
-Everything is grounded once a scope; obligations are told apart by assumptions. What is found
-is checked by the evaluator before it is returned. With integers the solver is Z3: see
-`integer_counterexample`.
+An instance is grounded once, and obligations are told apart by the solver's assumptions. The solver
+is CaDiCaL, or Z3 for a model with integers, lists or maps. There integers are unbounded and sums
+exact, unlike in the prover's abstraction. The evaluators check a result before it is returned.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+import typing
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TypeAlias
 
 from msgspec import structs
 from pysat.card import CardEnc, EncType
@@ -40,18 +39,17 @@ from accordant.modelcheck.scope import Scope, is_single
 from accordant.prove.obligations import uses_sums
 from accordant.verdict import Counterexample, Obligation, Step
 
-if TYPE_CHECKING:
-    from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling
-    from accordant.prove.integer_counterexample import IntegerQuestion
+_Start: TypeAlias = typing.Literal["initial", "step", "state"]
+"""What an instance has: the initial state, any state and a step from it, or any state alone."""
 
 _SMALLER_SECONDS = 5.0
-"""So much time at least there is to leave out what a counterexample does not need. One that was
-found late would else have all that the solver happened to put there."""
+"""The least time for minimizing. Without it, a counterexample that was found late would have all
+that the solver happened to put there."""
 
 
 @dataclass(frozen=True, slots=True)
 class Context:
-    """What an obligation may lean on: `hypotheses` hold before a step, `facts` always."""
+    """What an obligation may assume: `hypotheses` hold before a step, `facts` always."""
 
     model: Model
     hypotheses: tuple[Property, ...]
@@ -139,144 +137,147 @@ def _all_hold(model: Model, formulas: Iterable[Term], structure: Structure) -> b
 class CounterexampleFinder:
     """Finds small counterexamples for the obligations of one model.
 
-    The expansions are shared between calls, so the first call on a model costs the most.
+    The instances are shared between calls, so the first call on a model costs the most.
     """
 
     def __init__(self, context: Context) -> None:
         self.context = context
-        self._expansions: dict[Scope, Expansion] = {}
-        self._steps: dict[Scope, Unrolling] = {}
-        self._starts: dict[Scope, Unrolling] = {}
-        self._states: dict[Scope, Unrolling] = {}
         self._integers = has_computed_values(context.model)
-        self._counts = self._integers and uses_sums(context.model)
-        self._symbolic: dict[tuple[Scope, bool], SymbolicUnrolling] = {}
+        self._sums = self._integers and uses_sums(context.model)
+        self._expansions: dict[tuple[Scope, bool], Expansion] = {}
+        self._instances: dict[tuple[Scope, _Start], _Grounded | _Symbolic] = {}
 
     def find(self, obligation: Obligation, seconds: float = 10.0) -> Counterexample | None:
         """Return a small counterexample to `obligation`, or None if none was found in time.
 
         Raises `ReplayError` if the evaluator does not agree with the solver.
         """
-        deadline = Deadline(seconds)
+        deadline, model = Deadline(seconds), self.context.model
         try:
-            scope = self._first_scope(obligation, deadline)
-        except OutOfTime:
-            return None
-        if scope is None:
-            return None
-        scope = self._smallest_scope(scope, obligation, deadline.within(deadline.remaining / 2))
-        again = Deadline(max(_SMALLER_SECONDS, seconds) if self._integers else None)
-        try:  # Z3 can't be interrupted, so it always gets a limit
-            question = self._question(scope, obligation, again)
-            if not question.solve([], again):
+            scope = self._first(induction_scopes(model, self._sums), obligation, deadline)
+            if scope is None:
+                return None
+            scope = self._smallest(scope, obligation, deadline.within(deadline.remaining / 2))
+            # Z3 can't be interrupted, so it always gets a limit.
+            again = Deadline(max(_SMALLER_SECONDS, seconds) if self._integers else None)
+            instance, assumptions = self._question(scope, obligation, again)
+            if not instance.solve(assumptions, again):
                 raise ReplayError("a satisfiable question became unsatisfiable")
         except OutOfTime:
             return None
-        found = question.minimised(Deadline(max(_SMALLER_SECONDS, deadline.remaining)))
+        left = Deadline(max(_SMALLER_SECONDS, deadline.remaining))
+        found = replayed(model, obligation, *instance.minimised(obligation, assumptions, left))
+        if found is None:
+            raise ReplayError(f"the step that breaks {obligation.name} is not enabled")
         if not refutes(self.context, obligation, found):
-            if scope.free_quorums and any(q.met is not None for q in self.context.model.quorums):
+            if scope.free_quorums and any(q.met is not None for q in model.quorums):
                 # The evaluator counts things: it knows of larger quorums that this state lacks.
                 return None
             raise ReplayError(f"a counterexample to {obligation.name} does not replay")
-        return confirmed_counterexample(
-            self.context, obligation, structs.replace(found, real=not scope.free_quorums)
-        )
+        found = structs.replace(found, real=not scope.free_quorums)
+        return confirmed_counterexample(self.context, obligation, found)
 
     def independent(self, names: Iterable[str], seconds: float = 5.0) -> frozenset[str]:
         """Return those of the properties that a small state breaks in which all others hold."""
-        deadline = Deadline(seconds)
+        deadline, model = Deadline(seconds), self.context.model
         missing, found = list(names), set[str]()
         with suppress(OutOfTime):
-            for scope in induction_scopes(self.context.model, self._counts):
+            for scope in induction_scopes(model, self._sums):
                 if not missing:
                     break
-                holds, solve = self._properties(scope, deadline)
+                instance = self._instance(scope, "state", deadline)
+                holds = {p.name: instance.holds(p.formula) for p in model.properties}
                 for name in missing:
                     others = (literal for other, literal in holds.items() if other != name)
-                    if solve([-holds[name], *others], deadline):
+                    if instance.solve([-holds[name], *others], deadline):
                         found.add(name)
                 missing = [name for name in missing if name not in found]
         return frozenset(found)
 
-    def _properties(
-        self, scope: Scope, deadline: Deadline
-    ) -> tuple[dict[str, Literal], Callable[[Sequence[Literal], Deadline], bool]]:
-        """Return the literal of each property in an arbitrary state, and the solver for them."""
-        properties = self.context.model.properties
-        if self._integers:
-            state = self._with_integers(scope, False, deadline).first
-            return {p.name: state.closed(p.formula) for p in properties}, state.circuit.solve
-        states = self._still(scope, deadline)
-        holds = {p.name: states.literal(0, states.expansion.holds(p.formula)) for p in properties}
-        return holds, states.solve
-
-    def _question(
-        self, scope: Scope, obligation: Obligation, deadline: Deadline
-    ) -> _Question | IntegerQuestion:
-        if not self._integers:
-            return _Question(self, scope, obligation, deadline)
-        from accordant.prove.integer_counterexample import IntegerQuestion
-
-        unrolling = self._with_integers(scope, obligation.kind == "initial", deadline)
-        goal = goal_of(self.context.model, obligation)
-        return IntegerQuestion(unrolling, obligation, goal, self.context.hypotheses)
-
-    def _with_integers(self, scope: Scope, initial: bool, deadline: Deadline) -> SymbolicUnrolling:
-        """Return the unrolling of a model with integers, from the initial or any state (kept)."""
-        from accordant.modelcheck.bmc import symbolic_unrolling  # loads Z3
-
-        model = self.context.model
-        scope = symbolic_unrolling.with_free_parameters(model, scope)
-        unrolling = self._symbolic.get((scope, initial))
-        if unrolling is None:
-            unrolling = symbolic_unrolling.SymbolicUnrolling(model, scope, initial, deadline)
-            facts = self.context.facts if scope.free_quorums else ()
-            unrolling.circuit.require([unrolling.rigid.closed(fact.formula)] for fact in facts)
-            self._symbolic[scope, initial] = unrolling
-        unrolling.deadline = deadline
-        return unrolling
-
-    def _first_scope(self, obligation: Obligation, deadline: Deadline) -> Scope | None:
-        for scope in induction_scopes(self.context.model, self._counts):
-            if self._question(scope, obligation, deadline).solve([], deadline):
+    def _first(
+        self, scopes: Iterable[Scope], obligation: Obligation, deadline: Deadline
+    ) -> Scope | None:
+        """Return the first of the scopes that has a counterexample."""
+        for scope in scopes:
+            instance, assumptions = self._question(scope, obligation, deadline)
+            if instance.solve(assumptions, deadline):
                 return scope
         return None
 
-    def _smallest_scope(self, scope: Scope, obligation: Obligation, deadline: Deadline) -> Scope:
+    def _smallest(self, scope: Scope, obligation: Obligation, deadline: Deadline) -> Scope:
         """Lower the sizes sort by sort as long as there is a counterexample, and time."""
-        lowered = True
+        model, before = self.context.model, None
         with suppress(OutOfTime):
-            while lowered:
-                lowered = False
+            while scope != before:
+                before = scope
                 for name, size in scope.sizes:
-                    if size == 1 or is_single(self.context.model, name):
-                        continue
-                    for smaller in resized_scopes(self.context.model, scope, name, size - 1):
-                        if self._question(smaller, obligation, deadline).solve([], deadline):
-                            scope, lowered = smaller, True
-                            break
+                    if size > 1 and not is_single(model, name):
+                        smaller = resized_scopes(model, scope, name, size - 1)
+                        scope = self._first(smaller, obligation, deadline) or scope
         return scope
 
-    def expansion(self, scope: Scope, deadline: Deadline | None = None) -> Expansion:
-        """Return the expansion of a scope (kept)."""
-        expansion = self._expansions.get(scope)
-        if expansion is None:
-            expansion = self._expand(self.context.model, scope, deadline)
-            self._expansions[scope] = expansion
-        return expansion
+    def _question(
+        self, scope: Scope, obligation: Obligation, deadline: Deadline
+    ) -> tuple[_Grounded | _Symbolic, list[Literal]]:
+        """Return an instance, and the assumptions under which a solution is a counterexample."""
+        initial = obligation.action is None
+        instance = self._instance(scope, "initial" if initial else "step", deadline)
+        given = [instance.holds(p.formula) for p in self.context.hypotheses if not initial]
+        goal = goal_of(self.context.model, obligation)
+        return instance, [*given, *instance.violation(obligation, goal)]
 
-    def _expand(self, model: Model, scope: Scope, deadline: Deadline | None) -> Expansion:
-        expansion = Expansion(model, scope, deadline)
-        if scope.free_quorums:
-            expansion.rigid.extend([[expansion.holds(f.formula)] for f in self.context.facts])
-        return expansion
+    def _instance(self, scope: Scope, start: _Start, deadline: Deadline) -> _Grounded | _Symbolic:
+        model = self.context.model
+        facts = [fact.formula for fact in self.context.facts if scope.free_quorums]
+        if self._integers:
+            from accordant.modelcheck.bmc.symbolic_unrolling import with_free_parameters  # loads Z3
 
-    def step(self, scope: Scope, deadline: Deadline | None = None) -> Unrolling:
-        """Return one layer from any state, in which one node takes one step (kept)."""
-        unrolling = self._steps.get(scope)
-        if unrolling is None:
-            expansion = self.expansion(scope, deadline)
-            unrolling = Unrolling(expansion, from_initial=False)
+            scope = with_free_parameters(model, scope)
+        if (scope, start) not in self._instances:
+            self._instances[scope, start] = (
+                _Symbolic(model, scope, start, facts, deadline)
+                if self._integers
+                else _Grounded(self._expansion(scope, start != "state", facts, deadline), start)
+            )
+        instance = self._instances[scope, start]
+        if isinstance(instance, _Symbolic):
+            instance.unrolling.deadline = deadline  # it grounds each formula when that is read
+        return instance
+
+    def _expansion(
+        self, scope: Scope, actions: bool, facts: Sequence[Term], deadline: Deadline
+    ) -> Expansion:
+        """Return the grounded model. Its `actions` take most of the time."""
+        if (scope, actions) not in self._expansions:
+            model = self.context.model
+            made = Expansion(
+                model if actions else structs.replace(model, actions=()), scope, deadline
+            )
+            made.rigid.extend([[made.holds(fact)] for fact in facts])
+            self._expansions[scope, actions] = made
+        return self._expansions[scope, actions]
+
+
+def replayed(
+    model: Model, obligation: Obligation, before: Structure, step: Step | None
+) -> Counterexample | None:
+    """Return a state with the obligation's step from it; None if that is not enabled."""
+    if obligation.action is None:
+        return Counterexample(before, None, None)
+    taken = None if step is None else take(model, before, step)
+    if taken is None:
+        return None
+    return Counterexample(before, taken[0], taken[1] if obligation.kind == "preserved" else None)
+
+
+class _Grounded:
+    """An instance in the SAT solver. One node at most takes a step."""
+
+    def __init__(self, expansion: Expansion, start: _Start) -> None:
+        self._expansion = expansion
+        unrolling = self._unrolling = Unrolling(expansion, from_initial=start == "initial")
+        self.solve = unrolling.solve
+        if start == "step":
             unrolling.grow()
             active = [unrolling.literal(0, literal) for literal in expansion.active.values()]
             if len(active) > 1:
@@ -285,79 +286,36 @@ class CounterexampleFinder:
                 )
                 unrolling.reserve(alone.nv)
                 unrolling.solver.add(alone.clauses)
-            self._steps[scope] = unrolling
-        return unrolling
 
-    def _still(self, scope: Scope, deadline: Deadline) -> Unrolling:
-        """Return any state, without the steps from it, which are what takes long (kept)."""
-        unrolling = self._states.get(scope)
-        if unrolling is None:
-            expansion = self._expand(
-                structs.replace(self.context.model, actions=()), scope, deadline
-            )
-            unrolling = self._states[scope] = Unrolling(expansion, from_initial=False)
-        return unrolling
+    def holds(self, formula: Term) -> Literal:
+        """Return the literal of a formula in the first state."""
+        return self._unrolling.literal(0, self._expansion.holds(formula))
 
-    def start(self, scope: Scope, deadline: Deadline | None = None) -> Unrolling:
-        """Return the initial state alone (kept)."""
-        unrolling = self._starts.get(scope)
-        if unrolling is None:
-            unrolling = Unrolling(self.expansion(scope, deadline), from_initial=True)
-            self._starts[scope] = unrolling
-        return unrolling
-
-
-class _Question:
-    """One obligation in one scope."""
-
-    def __init__(
-        self,
-        finder: CounterexampleFinder,
-        scope: Scope,
-        obligation: Obligation,
-        deadline: Deadline | None = None,
-    ) -> None:
-        self._context = finder.context
-        self._obligation = obligation
-        self._expansion = finder.expansion(scope, deadline)
-        circuit, expansion = self._expansion.circuit, self._expansion
-        goal = goal_of(finder.context.model, obligation)
-        if obligation.kind == "initial":
-            self._unrolling = finder.start(scope, deadline)
-            self._assumptions = [self._unrolling.literal(0, -expansion.holds(goal))]
-            return
-        assert obligation.action is not None
-        self._unrolling = finder.step(scope, deadline)
-        instances = [i for i in expansion.instances if i.action.name == obligation.action.name]
-        self._assumptions = [
-            self._unrolling.literal(0, expansion.holds(hypothesis.formula))
-            for hypothesis in finder.context.hypotheses
-        ]
+    def violation(self, obligation: Obligation, goal: Term) -> list[Literal]:
+        """Return the literals that say that the action is taken and the goal fails."""
+        if obligation.action is None:
+            return [-self.holds(goal)]
+        expansion, literal = self._expansion, self._unrolling.literal
+        circuit = expansion.circuit
+        steps = [i for i in expansion.instances if i.action.name == obligation.action.name]
         if obligation.kind == "preserved":
-            taken = circuit.disjunction(instance.fire for instance in instances)
-            self._assumptions.append(self._unrolling.literal(1, -expansion.holds(goal)))
-        else:
-            taken = circuit.disjunction(
-                circuit.conjunction((i.fire, -i.assertions[obligation.name])) for i in instances
-            )
-        self._assumptions.append(self._unrolling.literal(0, taken))
+            taken = circuit.disjunction(step.fire for step in steps)
+            return [literal(1, -expansion.holds(goal)), literal(0, taken)]
+        failing = (circuit.conjunction((i.fire, -i.assertions[obligation.name])) for i in steps)
+        return [literal(0, circuit.disjunction(failing))]
 
-    def solve(self, further: Sequence[Literal], deadline: Deadline) -> bool:
-        """Return whether there is a counterexample in which `further` literals hold too."""
-        return self._unrolling.solve([*self._assumptions, *further], deadline)
-
-    def minimised(self, deadline: Deadline) -> Counterexample:
-        """Return the counterexample of the last answer with as little in it as is needed.
+    def minimised(
+        self, obligation: Obligation, assumptions: Sequence[Literal], deadline: Deadline
+    ) -> tuple[Structure, Step | None]:
+        """Return the state and step of the last solution, with as little in it as is needed.
 
         Greedy: each true row is made false, and each value initial, if there still is a
         counterexample then. At the deadline what is reached so far is returned.
         """
-        best = self._read()
-        if self._obligation.kind == "initial":
-            return best
-        model = self._unrolling.solver.model
-        kept: list[Literal] = []
-        waiting = [self._wishes()]
+        if obligation.action is None:
+            return self._unrolling.structure(0), None
+        best, model = self._read(), self._unrolling.solver.model
+        kept, waiting = list(assumptions), [self._wishes()]
         with suppress(OutOfTime):
             while waiting:
                 # If all can be had together, so can each after those before it.
@@ -367,8 +325,7 @@ class _Question:
                         half = len(wishes) // 2
                         waiting += [part for part in (wishes[half:], wishes[:half]) if half]
                         continue
-                    model = self._unrolling.solver.model
-                    best = self._read()
+                    best, model = self._read(), self._unrolling.solver.model
                 kept += wishes
         return best
 
@@ -386,15 +343,53 @@ class _Question:
                     wishes += [v for _, v in choice if initial.get(v, -v) == v]
         return [self._unrolling.literal(0, wish) for wish in wishes]
 
-    def _read(self) -> Counterexample:
-        unrolling, model = self._unrolling, self._context.model
-        before = unrolling.structure(0)
-        if self._obligation.kind == "initial":
-            return Counterexample(before, None, None)
-        (instance,) = unrolling.fired(0)
-        proposed = Step(instance.action, self._expansion.arguments(instance))
-        taken = take(model, before, proposed)
-        if taken is None:
-            raise ReplayError(f"{instance.action.name} is not enabled in the evaluator")
-        step, after = taken
-        return Counterexample(before, step, None if self._obligation.kind == "assertion" else after)
+    def _read(self) -> tuple[Structure, Step]:
+        (fired,) = self._unrolling.fired(0)
+        return self._unrolling.structure(0), Step(fired.action, self._expansion.arguments(fired))
+
+
+class _Symbolic:
+    """An instance in Z3, with the methods of `_Grounded`."""
+
+    def __init__(
+        self, model: Model, scope: Scope, start: _Start, facts: Sequence[Term], deadline: Deadline
+    ) -> None:
+        from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling
+
+        unrolling = self.unrolling = SymbolicUnrolling(model, scope, start == "initial", deadline)
+        unrolling.circuit.require([unrolling.rigid.closed(fact)] for fact in facts)
+        self.solve, self.holds = unrolling.circuit.solve, unrolling.first.closed
+        if start == "step":
+            unrolling.layer(0)
+
+    def violation(self, obligation: Obligation, goal: Term) -> list[Literal]:
+        """Return the literals that say that the action is taken and the goal fails."""
+        if obligation.action is None:
+            return [-self.holds(goal)]
+        layer, preserved = self.unrolling.layer(0), obligation.kind == "preserved"
+        fails = -layer.after.closed(goal) if preserved else layer.fails(obligation.name)
+        return [layer.fires[obligation.action.name], fails]
+
+    def minimised(
+        self, obligation: Obligation, assumptions: Sequence[Literal], deadline: Deadline
+    ) -> tuple[Structure, Step | None]:
+        """Return a state that is near the initial one and has small integers, and its step."""
+        from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
+
+        unrolling, kept = self.unrolling, list(assumptions)
+        first, layers = unrolling.first, [unrolling.layer(0)] if obligation.action else []
+        unrolling.deadline = deadline
+        with suppress(OutOfTime):
+            if layers:
+                initial = unrolling.rigid.initial()
+                wishes = [
+                    first.same(symbol.result, cell, initial.cell(symbol, row))
+                    for symbol in first.model.symbols
+                    if symbol.mutable
+                    for row, cell in first.free_cells(symbol).items()
+                ]
+                unrolling.circuit.prefer(kept, wishes, deadline)
+            round_clocks(unrolling, layers, kept, deadline)
+            arguments = [unknown for layer in layers for unknown in layer.unknowns()]
+            unrolling.circuit.shrink(kept, (*arguments, *first.unknowns), deadline)
+        return first.solution(), layers[0].step() if layers else None

@@ -27,8 +27,7 @@ from accordant.finite.successors import apply
 from accordant.model.sorts import DeclaredSort, EnumSort, OrderedSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Apply, Sort, Symbol, Var, exists, forall
-from accordant.modelcheck.replay import take
-from accordant.prove.counterexample import Context, confirmed_counterexample, refutes
+from accordant.prove.counterexample import Context, confirmed_counterexample, refutes, replayed
 from accordant.prove.obligations import Obligations, Task
 from accordant.prove.translate import Translator
 from accordant.verdict import Counterexample, Obligation, Step
@@ -308,12 +307,7 @@ def from_encoded(
             if s.result != BOOL
         },
     )
-    action, step, after = obligation.action, None, None
-    if action is not None:
-        step = Step(action, {variable: arguments[variable] for variable in action.parameters})
-        taken = take(context.model, before, step)
-        if taken is None:
-            return None
-        step, after = taken
-    found = Counterexample(before, step, None if obligation.kind == "assertion" else after)
-    return found if refutes(context, obligation, found) else None
+    action = obligation.action
+    step = None if action is None else Step(action, {v: arguments[v] for v in action.parameters})
+    found = replayed(context.model, obligation, before, step)
+    return found if found is not None and refutes(context, obligation, found) else None
