@@ -53,9 +53,7 @@ _MOVES = {
     ("accordant.finite", "accordant.finite"): (
         "speech=active_domain rivals=priority endless=unbounded"
     ),
-    ("accordant.prove", "accordant.prove"): (
-        "frugal=blocking hollow=vacuity_checks chase=instantiation"
-    ),
+    ("accordant.prove", "accordant.prove"): "frugal=blocking hollow=vacuity chase=instantiation",
     ("accordant.syntax", "accordant.syntax"): "mend=recovery",
     ("accordant", "accordant"): "check=typecheck translation=validation",
     ("accordant.editor", "accordant.editor"): "glance=incremental",

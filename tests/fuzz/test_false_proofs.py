@@ -78,5 +78,5 @@ def test_a_wrong_model_is_noticed():
 def test_a_stale_cache_is_noticed():
     specs = compiled(TAGS.format("")), compiled(TAGS.format(", Blue"))
     assert not findings(lambda comparison: comparison.edit(*specs))
-    with patch("accordant.prove.seals.Seals._seal", return_value=""):
+    with patch("accordant.prove.cache_keys.Seals._seal", return_value=""):
         assert "stale cache" in findings(lambda comparison: comparison.edit(*specs))

@@ -31,15 +31,14 @@ from accordant.prove.assumed import assumptions, work_of
 from accordant.prove.claims import assertions_of, has_claims
 from accordant.prove.claims import names_of as names_of
 from accordant.prove.corollaries import Corollaries
-from accordant.prove.dependencies import closure, dependencies
 from accordant.prove.facts import contradictory, prove_facts, usable
 from accordant.prove.linearizable import with_objects
 from accordant.prove.obligations import Obligations, Task
 from accordant.prove.options import VerifyOptions as VerifyOptions
-from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
+from accordant.prove.solve import NOT_ASKED, Answer, Failed, closure, dependencies, solve
 from accordant.prove.unfinished import Progress as Progress
 from accordant.prove.unfinished import report_in_time
-from accordant.prove.vacuity_checks import hollow, remembered, vacuity_of_part
+from accordant.prove.vacuity import remembered, vacuity_of_part, vacuity_of_whole
 from accordant.verdict import (
     EventualityResult,
     FactProved,
@@ -252,7 +251,7 @@ class _Verification:
                 return ()  # only models without errors are remembered
             return vacuity_of_part(self.work, self.search, covered, self.left)
         if findings is None:
-            findings = hollow(
+            findings = vacuity_of_whole(
                 self.work,
                 self.search,
                 self.finder,

@@ -16,7 +16,7 @@ import z3
 
 from accordant.finite.structure import Row
 from accordant.model.term import BOOL, Term, Var
-from accordant.prove.candidate import Candidate, Name
+from accordant.prove.ground_model import Candidate, Name
 from accordant.prove.instantiation import Chase
 from accordant.prove.obligations import Hypothesis
 from accordant.prove.rules import Rule, Signature

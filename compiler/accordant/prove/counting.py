@@ -22,8 +22,8 @@ end: one can always take another thing from it, and any number of them for a set
 things has to hold both where there is some number of them and where there is no end.
 
 A fact may also quantify over sets of nodes, compare their sizes, and take quorums of them: see
-`sets`. Regions that the negated fact says are empty, such as the members of a quorum outside its
-set, are left out of the diagram.
+`counting_sets`. Regions that the negated fact says are empty, such as the members of a quorum
+outside its set, are left out of the diagram.
 
 Deciding statements about sets and their sizes by counting regions is from Viktor Kuncak, Huu
 Hai Nguyen and Martin Rinard, Deciding Boolean Algebra with Presburger Arithmetic, 2006.
@@ -78,7 +78,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.prove.refutations import (
+from accordant.prove.counting_refutations import (
     CountedSet,
     Place,
     Solution,
@@ -90,7 +90,7 @@ from accordant.prove.refutations import (
     story_of_sets,
     thing_count,
 )
-from accordant.prove.sets import PlainSets, any_set
+from accordant.prove.counting_sets import PlainSets, any_set
 from accordant.verdict import FactProved, FactRefuted, Unknown
 
 _SETS = 6  # quorums in one fact: 64 regions

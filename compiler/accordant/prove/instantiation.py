@@ -41,7 +41,7 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.prove.candidate import Candidate, Name, any_of, model_of
+from accordant.prove.ground_model import Candidate, Name, any_of, model_of
 from accordant.prove.obligations import Hypothesis, total_digest
 from accordant.prove.rules import Rule, Signature
 

@@ -73,8 +73,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.prove.base_sizes import with_known_bases
-from accordant.prove.totals import axioms_about_totals
+from accordant.prove.size_axioms import axioms_about_totals, with_known_bases
 from accordant.verdict import Obligation
 
 

@@ -31,7 +31,7 @@ With integers the attempts are fewer, and the chase gets a weakened question (se
 With sums they are made with few lemmas about them first, and then with more (see `sum_lemmas`).
 With lists `direct_attempts` comes first. Then each is made with the laws of the prefix order and
 with those of the elements (see `collection_laws`).
-With maps alone, all of the above comes first (see `first_order`).
+With maps alone, all of the above comes first (see `without_maps`).
 
 The time for one obligation has a heavy tail: where one seed runs away, the next mostly proves it in
 a fraction of a second. So budgets are small at first, and other seeds come before longer ones.
@@ -70,15 +70,14 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
+from accordant.prove.allocator import keep_memory
 from accordant.prove.blocking import FrugalChase
 from accordant.prove.collection_encoding import Collections
 from accordant.prove.collection_laws import Strength
 from accordant.prove.direct_attempts import DirectProver
-from accordant.prove.first_order import FirstOrder
 from accordant.prove.fragment import adds_no_cycle, alternations, functions
 from accordant.prove.instantiation import HORIZON, WORK, Chase
 from accordant.prove.integer_order import IntegerOrder
-from accordant.prove.memory import keep_memory
 from accordant.prove.obligations import (
     Hypothesis,
     Task,
@@ -94,6 +93,7 @@ from accordant.prove.theory import Finding as Finding
 from accordant.prove.theory import Theory as Theory
 from accordant.prove.translate import Translator, assume
 from accordant.prove.triggers import Form, Matching, noticed
+from accordant.prove.without_maps import FirstOrder
 
 Effort = Literal["peek", "glance", "short", "long", "on to short", "on to long"]
 """How much is tried. `on to` is what comes after the effort before, which was made in vain.

@@ -13,7 +13,7 @@ from typing import Any
 import z3
 
 from accordant.model.term import FALSE, Term
-from accordant.prove.memory import keep_memory
+from accordant.prove.allocator import keep_memory
 from accordant.prove.obligations import Hypothesis, Task
 from accordant.prove.rules import Signature
 from accordant.prove.translate import Translator

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence, Set
 from contextlib import closing
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeAlias, Union
@@ -22,8 +22,8 @@ from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Crew, Job, Lost, Piece
 
 from accordant.cache import Cache
+from accordant.prove.cache_keys import Seals
 from accordant.prove.obligations import Obligations, Task, total_digest
-from accordant.prove.seals import Seals
 from accordant.prove.theory import Theory
 from accordant.verdict import Obligation, Proved, Unknown
 
@@ -77,6 +77,25 @@ class Answer:
     def leans_on(self) -> frozenset[str]:
         """The names of all that must be proved for the proof to count: assertions as well."""
         return frozenset((*self.core, *self.task.given))
+
+
+def dependencies(answers: Sequence[Answer]) -> dict[str, set[str]]:
+    """Return by name what the proofs of a property or assertion depend on."""
+    found: dict[str, set[str]] = {}
+    for answer in answers:
+        found.setdefault(answer.obligation.name, set()).update(answer.leans_on)
+    return found
+
+
+def closure(names: Set[str], depends: Mapping[str, Set[str]]) -> set[str]:
+    """Return `names` and all that these depend on, directly or not."""
+    reached, waiting = set[str](), list(names)
+    while waiting:
+        name = waiting.pop()
+        if name not in reached:
+            reached.add(name)
+            waiting += depends.get(name, ())
+    return reached
 
 
 def solve(

@@ -7,7 +7,9 @@ is sound whichever are chosen, and the choice only decides whether a proof is fo
 **The rest of a sum.** The *keys* of a sum are ground tuples, made of the terms of the obligation.
 Its *rest* is its value less the summands at the distinct keys, so it is the sum over all other
 tuples. Sums over the same sorts have the same keys. They come in *boxes*, each the product of some
-terms for each variable; only sums over pending messages have several (see `pending_keys`).
+terms for each variable; only sums over pending messages have several. Such a sum has a variable for
+each column of a message, so the product of all terms is far too large. Its boxes are the few copies
+that a step touches: the one it receives and those it sends.
 
 **The sign lemma.** If a linear combination of such rests is positive, then the same combination of
 the summands is positive at some tuple that is no key; likewise if it is negative. It has these as
@@ -24,7 +26,7 @@ instantiated with.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from enum import IntEnum
 from functools import lru_cache, reduce
 from itertools import chain, combinations, count, islice, permutations, product
@@ -40,13 +42,16 @@ from accordant.model.term import (
     ONE,
     TRUE,
     ZERO,
+    And,
     Apply,
     Arithmetic,
     AtMost,
     Element,
     Equal,
     Ite,
+    Not,
     Number,
+    Or,
     Quantified,
     Sort,
     Sum,
@@ -68,7 +73,6 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.obligations import normal_form
-from accordant.prove.pending_keys import projections, touched
 from accordant.prove.sums import abstracted, is_plain, outermost_sums, witnesses_in
 
 
@@ -136,7 +140,7 @@ class _Lemmas:
         self._boxes: dict[tuple[Sort, ...], list[_Box]] = {}
         self._rests: dict[Term, Term] = {}
         self._gather(own, hypotheses)
-        self._copies = touched(own, self._is_ground)
+        self._copies = _touched(own, self._is_ground)
         mine, others = self._ground(own), self._ground(hypotheses)
         if depth >= Depth.PAIRS:
             varying = [sum_ for sum_ in _sums([*mine[-1:], *others]) if _state(((1, sum_),))]
@@ -361,7 +365,7 @@ class _Lemmas:
             if POSITIONS.sort in sorts:
                 boxes = [
                     [self._values(sort) if term is None else [term] for sort, term in copy]
-                    for copy in projections(self._copies, sorts)[:_KEYS]
+                    for copy in _projections(self._copies, sorts)[:_KEYS]
                 ]
             self._boxes[sorts] = [_shortened(box, _KEYS) for box in boxes]
         return self._boxes[sorts]
@@ -521,3 +525,42 @@ def _distance(one: Combination, other: Combination) -> tuple[int, int]:
         return {term for _, sum_ in combination for term in children(abstracted(sum_))}
 
     return len(arguments(other) - arguments(one)), len(_state(one) ^ _state(other))
+
+
+# --- keys of sums over pending messages -----------------------------------------------------------
+
+_Copy: TypeAlias = tuple[tuple[Sort, Term | None], ...]
+"""The columns of a copy, ordered by sort: each with its value, if that is known."""
+
+
+def _touched(formulas: Sequence[Term], is_ground: Callable[[Term], bool]) -> list[_Copy]:
+    """Return the copies that sums single out by equations, and those in ground atoms."""
+    found: list[Iterable[tuple[Sort, Term | None]]] = []
+    for sum_ in chain.from_iterable(map(outermost_sums, formulas)):
+        for part in subterms(sum_.body):
+            if isinstance(part, And | Or):
+                values = dict(_equations(part.operands, is_ground))
+                if any(variable.sort == POSITIONS.sort for variable in values):
+                    bound = (v for s in subterms(sum_) for v in getattr(s, "variables", ()))
+                    found.append([(v.sort, values.get(v)) for v in bound])
+    for part in chain.from_iterable(map(subterms, formulas)):
+        if isinstance(part, Apply) and part.symbol.kind == "pending" and is_ground(part):
+            found.append([(argument.sort, argument) for argument in part.arguments])
+    return [*dict.fromkeys(tuple(sorted(row, key=lambda c: c[0].name)) for row in found)]
+
+
+def _projections(copies: Iterable[_Copy], sorts: tuple[Sort, ...]) -> list[_Copy]:
+    """Return each way to choose columns of these sorts from one of the copies."""
+    chosen = (some for copy in copies for some in combinations(copy, len(sorts)))
+    return [*dict.fromkeys(one for one in chosen if tuple(sort for sort, _ in one) == sorts)]
+
+
+def _equations(
+    literals: Iterable[Term], is_ground: Callable[[Term], bool]
+) -> Iterator[tuple[Term, Term]]:
+    for literal in literals:
+        atom = literal.operand if isinstance(literal, Not) else literal
+        if isinstance(atom, Equal):
+            for side, other in (children(atom), children(atom)[::-1]):
+                if is_ground(other) and not is_ground(side):
+                    yield side, other
