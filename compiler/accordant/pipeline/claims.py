@@ -22,22 +22,22 @@ from msgspec import structs
 
 from accordant.deadline import time_left
 from accordant.finite.integers import has_computed_values, has_integers
+from accordant.model.claims import assertions_of, has_claims
+from accordant.model.claims import names_of as names_of
 from accordant.model.system import Model, Property
 from accordant.model.term import subterms
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
+from accordant.pipeline.linearizable import with_objects
+from accordant.pipeline.time_limit import report_in_time
 from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import assumptions, work_of
-from accordant.prove.claims import assertions_of, has_claims
-from accordant.prove.claims import names_of as names_of
 from accordant.prove.corollaries import Corollaries
 from accordant.prove.facts import contradictory, prove_facts, usable
-from accordant.prove.linearizable import with_objects
 from accordant.prove.obligations import Obligations, Task
+from accordant.prove.options import Progress as Progress
 from accordant.prove.options import VerifyOptions as VerifyOptions
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, closure, dependencies, solve
-from accordant.prove.unfinished import Progress as Progress
-from accordant.prove.unfinished import report_in_time
 from accordant.prove.vacuity import remembered, vacuity_of_part, vacuity_of_whole
 from accordant.verdict import (
     EventualityResult,

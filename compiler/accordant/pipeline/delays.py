@@ -10,7 +10,7 @@ from accordant.cache import Cache
 from accordant.deadline import OutOfTime, limited
 from accordant.frontend import Compiled
 from accordant.model.system import TimedOut
-from accordant.prove.unfinished import out_of_time
+from accordant.pipeline.time_limit import out_of_time
 from accordant.verdict import Report
 
 

@@ -30,8 +30,8 @@ from accordant.modelcheck.background import Beside
 from accordant.modelcheck.confirm import confirm_step, confirmed
 from accordant.modelcheck.needs import counterexample_sizes
 from accordant.pipeline.claims import Progress, VerifyOptions, verify
-from accordant.prove.linearizable import Tell, with_objects
-from accordant.prove.unfinished import report_in_time
+from accordant.pipeline.linearizable import Tell, with_objects
+from accordant.pipeline.time_limit import report_in_time
 from accordant.verdict import (
     Counterexample,
     FactResult,

@@ -20,7 +20,7 @@ from accordant.pipeline.claims import VerifyOptions, names_of
 from accordant.pipeline.delays import with_delays
 from accordant.pipeline.lemmas import INFER_SECONDS, verify_with_found
 from accordant.pipeline.sizes import checked_sizes
-from accordant.prove.unfinished import out_of_time
+from accordant.pipeline.time_limit import out_of_time
 from accordant.verdict import Report, Result
 
 if TYPE_CHECKING:

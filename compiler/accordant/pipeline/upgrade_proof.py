@@ -29,8 +29,7 @@ from accordant.modelcheck.search import Search
 from accordant.pipeline import lemmas as inferred
 from accordant.prove.facts import contradictory, prove_facts
 from accordant.prove.houdini import Filtered, Houdini
-from accordant.prove.options import VerifyOptions
-from accordant.prove.unfinished import Progress
+from accordant.prove.options import Progress, VerifyOptions
 from accordant.prove.vacuity import Evidence, findings
 from accordant.report.text.plurals import plural
 from accordant.upgrade import Composed, Lemma

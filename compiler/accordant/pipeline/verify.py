@@ -18,13 +18,13 @@ from accordant.document.proofs import Verification
 from accordant.document.status import UNFINISHED
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within
+from accordant.model.claims import names_of
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.proof import prove
 from accordant.pipeline.saved_executions import save_executions
 from accordant.pipeline.sizes import sized_for
 from accordant.pipeline.upgrade_plan import Plan, plan_of
-from accordant.prove.claims import names_of
 from accordant.verdict import NotReached, Reachable, Report, Result, Unknown, report_so_far
 
 if TYPE_CHECKING:

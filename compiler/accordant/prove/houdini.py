@@ -16,10 +16,9 @@ from accordant.prove.assumed import work_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.obligations import Obligations, exclusion
-from accordant.prove.options import VerifyOptions
+from accordant.prove.options import Progress, VerifyOptions
 from accordant.prove.prover import Effort
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
-from accordant.prove.unfinished import Progress
 from accordant.verdict import Obligation, ObligationResult, Proved
 
 _LOOK = 2.0

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeAlias
 
 from accordant.cache import Cache
 from accordant.modelcheck import LIVENESS_STATES
@@ -12,6 +13,9 @@ if TYPE_CHECKING:
     from accordant_common.workers.pool import Crew
 
     from accordant.prove.advice import Advisor
+
+Progress: TypeAlias = Callable[[int, int, str], None]
+"""Called with how much is done, of how much, and a word on what is being done."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
 from accordant.deadline import OutOfTime, limited
 from accordant.model.system import Model, Property
+from accordant.prove.options import Progress
 from accordant.verdict import (
     EventualityResult,
     FactResult,
@@ -23,9 +23,6 @@ from accordant.verdict import (
     Unknown,
     report_so_far,
 )
-
-Progress: TypeAlias = Callable[[int, int, str], None]
-"""Called with how much is done, of how much, and a word on what is being done."""
 
 
 def report_in_time(

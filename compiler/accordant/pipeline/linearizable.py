@@ -20,8 +20,7 @@ from accordant.deadline import Deadline, OutOfTime, limited, time_left
 from accordant.model.system import Linearizability, Model
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
-from accordant.prove.options import VerifyOptions
-from accordant.prove.unfinished import Progress
+from accordant.prove.options import Progress, VerifyOptions
 from accordant.verdict import (
     LinearizabilityResult,
     PropertyResult,
