@@ -1,9 +1,13 @@
 """How long the obligations of specs take to prove, under several seeds of the solver.
 
-    python -m benchmarks.prover [--seeds N] [--jobs N] [--timeout SECONDS] SPEC ...
+    python -m benchmarks.prover [--seeds N] [--jobs N] [--timeout SECONDS] [--attempts] SPEC ...
 
 For each spec and seed: how many obligations the solver was given, how many of them it left open,
 the time of all, and the slowest one. Nothing is taken from the cache.
+
+`--attempts` instead verifies each spec once, with its upgrades and without inference, in this
+process. It prints a line for each attempt that was made: its table and row in `prove/attempts.py`,
+how often it was made, how many obligations it proved, and the processor time.
 """
 
 from __future__ import annotations
@@ -12,16 +16,24 @@ import argparse
 import os
 import sys
 import time
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
+from unittest.mock import patch
 
+import accordant
 from accordant.diagnostics import SpecError
 from accordant.diagnostics.render import render
 from accordant.frontend import compile_file
 from accordant.model.system import Model
+from accordant.prove.attempts import Attempt
+from accordant.prove.engines import Engines, Outcome
 from accordant.prove.facts import prove_facts, usable
-from accordant.prove.obligations import obligations
+from accordant.prove.obligations import Task, obligations
+from accordant.prove.prover import Finding, Prover
 from accordant.prove.relational import relationalise
 from accordant.prove.solve import Answer, solve
 from accordant.verdict import Proved
@@ -59,6 +71,62 @@ def row(spec: Path, seed: int, answers: Sequence[Answer], seconds: float) -> str
     )
 
 
+def name_of(attempt: Attempt) -> str:
+    """Return a row in words, without the fields that have their defaults."""
+    usual = Attempt._field_defaults
+    fields = (
+        field if value is True else f"{field}={getattr(value, 'name', value)}"
+        for field, value in attempt._asdict().items()
+        if usual.get(field, value) != value and field != "movable"
+    )
+    head = (attempt.efforts[0], attempt.hypotheses, attempt.engine, str(attempt.budget))
+    return ", ".join((*head, *fields))
+
+
+@contextmanager
+def recording() -> Iterator[list[tuple[str, bool, float]]]:
+    """Yield a list that gets each attempt's name, whether it was a proof, and its seconds."""
+    made: list[tuple[str, bool, float]] = []
+    prove, run, table = Prover._prove, Engines.run, ""
+
+    def proving(prover: Prover, task: Task, *rest: Any) -> Finding:
+        nonlocal table
+        table = prover.table(task)
+        return prove(prover, task, *rest)
+
+    def running(engines: Engines, task: Task, given: Any, row: Attempt, seconds: float) -> Outcome:
+        start = time.process_time()
+        outcome = run(engines, task, given, row, seconds)
+        if row.efforts:  # not a single query of inference
+            spent = time.process_time() - start
+            made.append((f"{table}: {name_of(row)}", outcome.status == "unsat", spent))
+        return outcome
+
+    with patch.object(Prover, "_prove", proving), patch.object(Engines, "run", running):
+        yield made
+
+
+def print_attempts(made: Sequence[tuple[str, bool, float]]) -> None:
+    """Print a line for each row that was made."""
+    for name, count in sorted(Counter(name for name, _, _ in made).items()):
+        own = [(proved, seconds) for other, proved, seconds in made if other == name]
+        proofs, seconds = map(sum, zip(*own, strict=True))
+        print(f"{count:>7} {proofs:>7} {seconds:>7.1f} s  {name}", flush=True)
+
+
+def attempts(specs: Sequence[Path], timeout: float) -> int:
+    """Print which attempts prove the obligations of each spec; return 1 if one is not proved."""
+    statuses = set()
+    print(f"{'made':>7} {'proofs':>7} {'time':>9}  attempt")
+    for spec in specs:
+        with recording() as made:
+            result = accordant.verify(spec, infer=False, cache=False, jobs=1, timeout=timeout)
+        print(f"{spec}: {result.status}")
+        print_attempts(made)
+        statuses.add(result.status)
+    return int(statuses != {"proved"})
+
+
 def main(arguments: Sequence[str] | None = None) -> int:
     """Print the table; return 1 if an obligation was left open."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.prover")
@@ -66,7 +134,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--seeds", type=int, default=5, metavar="N")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, metavar="N")
     parser.add_argument("--timeout", type=float, default=300.0, metavar="SECONDS")
+    parser.add_argument("--attempts", action="store_true")
     options = parser.parse_args(arguments)
+    if options.attempts:
+        return attempts(options.specs, options.timeout)
     print(HEAD)
     open_ones = False
     for spec in options.specs:

@@ -5,21 +5,19 @@ Effort is limited in attempts and solver steps, so a seed has the same outcome o
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from itertools import islice
 from random import Random
 from typing import Any
 from unittest.mock import patch
 
-import z3
 from accordant.cache import Cache
 from accordant.model.system import Model
 from accordant.pipeline.claims import VerifyOptions, _settled, _Verification
 from accordant.pipeline.upgrade_proof import Attempt, _Proof
-from accordant.prove.direct_attempts import DirectProver
-from accordant.prove.hints import HintedProver
+from accordant.prove.engines import Engines, Outcome
 from accordant.prove.houdini import Houdini
 from accordant.prove.obligations import Obligations, Task
 from accordant.prove.prover import Effort, Finding, Prover
@@ -45,44 +43,36 @@ def hasty(seed: int, refuted: Collection[Key] = ()) -> Iterator[None]:
 
     Every attempt must fail on an obligation that is `refuted`. It gets two random ones instead.
     """
-    random, turns, tried = Random(seed), range(2), 0
+    random, prove, run = Random(seed), Prover.prove, Engines.run
+    first, tried = 0, Counter[bool]()
 
-    class Direct(DirectProver):
-        def _attempts(self, *given: Any) -> Iterator[Any]:
-            attempts = list(islice(super()._attempts(*given), 7))
-            if attempts and turns.start < 8:
-                hypotheses, tactic = attempts[turns.start % len(attempts)]
-                yield hypotheses, tactic._replace(budget=_STEPS)
+    def briefly(prover: Prover, task: Task, effort: Effort, *rest: Any) -> Finding:
+        nonlocal first
+        first = 0
+        if key_of(task.obligation) in refuted:
+            first, effort = random.choice((0, random.randrange(12))), "short"
+        tried.clear()
+        try:
+            return prove(prover, task, effort, *rest)
+        finally:
+            tried.clear()
 
-    class Hasty(HintedProver):
-        def _over(self, theory: Any) -> Prover:
-            return Hasty(theory, self._seed)
-
-        def prove(self, task: Task, effort: Effort, *rest: Any) -> Finding:
-            nonlocal turns, tried
-            first = 0
-            if key_of(task.obligation) in refuted:
-                first, effort = random.choice((0, random.randrange(12))), "short"
-            turns, tried = range(first, first + 2 - (self._direct is not None)), 0
-            try:
-                return super().prove(task, effort, *rest)
-            finally:
-                tried = 0
-
-        def _try(self, task: Task, attempt: Any, seconds: float) -> Any:
-            nonlocal tried
-            tried += 1
-            if tried - 1 not in turns:
-                return z3.unknown, frozenset(), "not tried"
-            budget = min(attempt.budget, _WORK if attempt.horizon else _STEPS)
-            return super()._try(task, replace(attempt, budget=budget), seconds)
+    def in_turn(engines: Engines, task: Task, hypotheses: Any, row: Any, seconds: float) -> Outcome:
+        """With lists, one of the two is in the direct encoding."""
+        direct = row.engine == "direct"
+        turns = range(first, first + 2 - engines.collections.has_lists)
+        tried[direct] += 1
+        if tried[direct] - 1 not in turns:
+            return Outcome("unknown", why="not tried")
+        budget = min(row.budget, _WORK if row.is_model_based else _STEPS)
+        return run(engines, task, hypotheses, row._replace(budget=budget), seconds)
 
     def failures(_: Houdini, answers: list[Answer], open_: list[int]) -> list[Obligation]:
         return [answers[i].obligation for i in open_]
 
     with (
-        patch("accordant.prove.hints.HintedProver", Hasty),
-        patch("accordant.prove.prover.DirectProver", Direct),
+        patch.object(Prover, "prove", briefly),
+        patch.object(Engines, "run", in_turn),
         patch.object(Houdini, "_failures", failures),
     ):
         yield

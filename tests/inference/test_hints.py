@@ -9,7 +9,7 @@ from accordant.frontend import compile_source
 from accordant.inference.declaration import Declaration, text_of
 from accordant.pipeline.claims import verify
 from accordant.pipeline.lemmas import extended
-from accordant.prove.prover import Prover
+from accordant.prove.engines import Engines
 from accordant.verdict import Proved
 
 from tests.compiling import compile_spec
@@ -31,18 +31,18 @@ def statuses(report):
 
 
 def test_each_obligation_is_proved_from_its_hint(one, invariants, monkeypatch):
-    attempt, left_out = Prover._try, []
+    attempt, left_out = Engines.run, []
 
-    def noted(prover, task, chosen, seconds):
+    def noted(engines, task, hypotheses, *rest):
         if task.obligation.action is not None:
             use = task.obligation.name, task.obligation.action.name
             hinted = {use[0], *(d.name for d in invariants if use in d.supports)}
             others = {d.name for d in invariants if d.supports} - hinted
-            assert others.isdisjoint(h.name for h in chosen.hypotheses)
+            assert others.isdisjoint(h.name for h in hypotheses)
             left_out.extend(others)
-        return attempt(prover, task, chosen, seconds)
+        return attempt(engines, task, hypotheses, *rest)
 
-    monkeypatch.setattr(Prover, "_try", noted)
+    monkeypatch.setattr(Engines, "run", noted)
     assert statuses(verify(extended(one, invariants).model, CHECK)) == {"proved"}
     assert left_out
 

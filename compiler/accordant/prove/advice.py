@@ -1,4 +1,4 @@
-"""Asking for hints (see `hints`) where obligations of a spec with histories are still open.
+"""Asking for hints (see `prover`) where obligations of a spec with histories are still open.
 
 Inferred invariants come with hints, but lose them when they are written into the spec.
 """

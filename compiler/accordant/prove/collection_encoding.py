@@ -57,7 +57,7 @@ from accordant.model.term import (
 )
 from accordant.prove.collection_laws import Law, Strength, compared, join_laws, laws_of, result
 from accordant.prove.collection_rewriting import Rewriter, less
-from accordant.prove.obligations import Hypothesis, digest, has_sums, normal_form
+from accordant.prove.obligations import Hypothesis, digest, normal_form
 
 _BUILDING: Final = ("empty", "unit", "entry", "+", "slice")
 
@@ -93,7 +93,6 @@ class Collections:
         self.law_digests: set[str] = set()
         self.formula = lru_cache(10_000)(self._formula)
         self.hypothesis = lru_cache(10_000)(self._hypothesis)
-        self.has_sums = lru_cache(10_000)(lambda hypothesis: has_sums(hypothesis.formula))
 
     def __bool__(self) -> bool:
         return bool(self._sorts)

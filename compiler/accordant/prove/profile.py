@@ -10,18 +10,15 @@ from __future__ import annotations
 import time
 from collections import Counter
 from collections.abc import Sequence
-from typing import Any
-
-import z3
+from dataclasses import replace
 
 from accordant.model.system import Model
-from accordant.model.term import And, Implies, Quantified, Term
+from accordant.model.term import And, Implies, Quantified
 from accordant.prove.assumed import work_of
+from accordant.prove.engines import Counts
 from accordant.prove.facts import prove_facts, usable
-from accordant.prove.instantiation import Chase
 from accordant.prove.obligations import Task
 from accordant.prove.prover import Prover, Theory
-from accordant.prove.triggers import Form
 from accordant.verdict import ObligationResult, Profile, Profiled
 
 _LOOKED_AT = 5
@@ -60,57 +57,22 @@ def _again(
     seed: int,
     deadline: float,
 ) -> Profiled:
-    prover = _Counting(theory, seed)
-    finding = prover.prove(task, "long", (), deadline)
+    counts = Counts(0, Counter())
+    finding = Prover(replace(theory, hints=()), seed, counts).prove(task, "long", (), deadline)
     names = {h.digest: h.name for h in (*theory.axioms, *theory.properties)}
     counted: Counter[str] = Counter()
-    for label, times in prover.instances.items():
+    for label, times in counts.instances.items():
         counted[names.get(label, "")] += times  # "": the obligation itself
     uses = tuple(dict.fromkeys(names[d] for d in names if d in finding.core))
     return Profiled(
         result.obligation,
         result.seconds,
-        prover.attempts,
+        counts.attempts,
         uses,
         len(names),
         tuple(counted.most_common(_TOLD)),
         claims_in(model, task.obligation.name),
     )
-
-
-class _Counting(Prover):
-    """A prover that counts its attempts, and by hypothesis the instances that the solver makes."""
-
-    def __init__(self, theory: Theory, seed: int) -> None:
-        super().__init__(theory, seed)
-        self._whole = self
-        self.attempts = 0
-        self.instances: Counter[str] = Counter()
-
-    def _over(self, theory: Theory) -> Prover:
-        other = _Counting(theory, self._seed)
-        other._whole, other.instances = self, self.instances
-        return other
-
-    def _ask(self, solver: Any) -> Any:
-        self._whole.attempts += 1
-
-        def told(reason: Any, *_: object) -> None:
-            if reason is not None and reason.decl().name() == "inst":
-                self.instances[reason.arg(0).qid()] += 1
-
-        listening = z3.OnClause(solver, told)
-        answer = solver.check()
-        del listening
-        return answer
-
-    def _chased(self, chase: Chase) -> None:
-        self._whole.attempts += 1
-        self.instances += chase.instances
-
-    def _formula(self, formula: Term, form: Form | None, label: str) -> Any:
-        self._matching.translator.label = label
-        return super()._formula(formula, form, label)
 
 
 def claims_in(model: Model, name: str) -> int:

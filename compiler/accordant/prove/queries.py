@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterable, Iterator
-from dataclasses import replace
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from accordant.deadline import Deadline
+from accordant.prove.attempts import Attempt
 from accordant.prove.collection_laws import Strength
+from accordant.prove.engines import Engines
 from accordant.prove.obligations import Hypothesis, Obligations, Task, has_sums
-from accordant.prove.prover import Effort, Prover, Theory, _Attempt
+from accordant.prove.selection import Hypotheses, Selector
 from accordant.prove.sum_lemmas import Depth
+from accordant.prove.theory import Theory
 
 _BUDGET = 300_000
 """The solver's steps for one query, times the square of the depth."""
@@ -32,16 +33,14 @@ class Strategy(NamedTuple):
     effort: int = 1
 
 
-class Queries(Prover):
-    """A prover whose caller chooses the hypotheses and the strategy of each attempt."""
+class Queries:
+    """Attempts whose caller chooses the hypotheses and the strategy."""
 
     def __init__(self, work: Obligations) -> None:
         theory = Theory.of(work)
-        super().__init__(theory, 0)
-        self._integers = True
-        self._without_maps = self._direct = None
-        self._next = _Attempt((), False, False, 0, 0)
-        self._failed: set[tuple[str, _Attempt]] = set()
+        self._engines, self._selector = Engines(theory, 0), Selector(theory)
+        self._engines.integers = True
+        self._failed: set[tuple[str, Hypotheses, Attempt]] = set()
 
     def core(
         self, task: Task, given: Iterable[Hypothesis], strategy: Strategy, deadline: Deadline
@@ -50,31 +49,25 @@ class Queries(Prover):
 
         Raises `OutOfTime`.
         """
-        usable = (*self._hypotheses(task), *(given if task.inductive else ()))
+        usable = (*self._selector.usable(task), *(given if task.inductive else ()))
         hypotheses = tuple({hypothesis.digest: hypothesis for hypothesis in usable}.values())
-        summing = {h.digest for h in hypotheses if has_sums(h.formula)}
-        self._summing |= summing
-        budget = _BUDGET * strategy.effort
-        attempt = _Attempt(hypotheses, False, True, budget, 0, laws=strategy.laws)
-        if strategy.matching:
-            attempt = replace(attempt, form="both ways")
-        if summing or any(map(has_sums, task.formulas)):
-            attempt = replace(attempt, sums=strategy.depth, budget=budget * strategy.depth**2)
-        if (task.digest, attempt) in self._failed:
+        sums = any(map(has_sums, (*task.formulas, *(h.formula for h in hypotheses))))
+        depth = strategy.depth if sums else Depth.STEP
+        attempt = Attempt(
+            (),
+            "all",
+            "both ways" if strategy.matching else "z3",
+            _BUDGET * strategy.effort * depth**2,
+            total=True,
+            sums=depth,
+            laws=strategy.laws,
+        )
+        if (task.digest, hypotheses, attempt) in self._failed:
             return None
-        self._next = attempt
-        until = time.monotonic() + min(deadline.remaining, _LONGEST)
-        finding = self.prove(task, "glance", (), until)
-        if finding.status == "unsat":
-            return finding.core
         deadline.check()
-        self._failed.add((task.digest, attempt))
+        outcome = self._engines.run(task, hypotheses, attempt, min(deadline.remaining, _LONGEST))
+        if outcome.status == "unsat":
+            return outcome.core
+        deadline.check()
+        self._failed.add((task.digest, hypotheses, attempt))
         return None
-
-    def _attempts_with_integers(
-        self, task: Task, effort: Effort, near: Iterable[frozenset[str]]
-    ) -> Iterator[_Attempt]:
-        self._lemmas.clear()
-        yield self._next
-
-    _attempts_with_collections = _attempts_with_integers

@@ -31,7 +31,7 @@ system, `unique f`, and proved with the others; likewise for the relations that 
 itself declares to be partial functions (`unique` > 0).
 
 Totality is never asserted: measurements showed that it alone makes proofs run away. (The prover
-may use single instances of it, see `prover`.) With the functions of Paxos left as functions the
+may use single instances of it, see `attempts`.) With the functions of Paxos left as functions the
 same proof takes 6 to 18 s and leaves one or two obligations open, against 1.5 to 2.3 s and none
 (four seeds each). Every mutable function to an uninterpreted sort is encoded, whether or not it
 is on a cycle of the alternation graph: in Paxos all are, and so a new invariant does not change

@@ -1,12 +1,12 @@
 """Solving: all tasks of a model, from the cache, in this process or in several.
 
-This module schedules; what is tried for one task, and why, is in `prover`. It does not import Z3,
+This module schedules; what is tried for one task is in `attempts`. It does not import Z3,
 so a run that is answered from the cache never loads it.
 
 Budgets count the solver's steps, and each attempt has a solver and a context of its own. So for the
 same seed what is proved does not depend on how busy the machine is, and hardly on the number of
 jobs: formulas are translated once a process, and on which side of an equation a term stands may
-differ with what was translated before it. A proof may then lean on other hypotheses.
+differ with what was translated before it. A proof may then depend on other hypotheses.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ NOT_ASKED: Final = Unknown("skipped, because another obligation is not proved")
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What came of one task. `core`: the names of the axioms and properties it leaned on.
+    """What came of one task. `core`: the names of the axioms and properties it used.
 
     A `corollary` derives the property from these in one state.
     """
@@ -206,14 +206,14 @@ def _findings(
     """Yield the finding for each index that is still `wanted` when it is due, in any order."""
     if not indices:
         return
-    from accordant.prove.hints import HintedProver
+    from accordant.prove.prover import Prover
     from accordant.prove.worker import Setup
 
     theory = Theory.of(work)
     alone = (crew is None and jobs <= 1) or len(indices) <= _FEW
     waiting = deque(indices)
     if alone or (crew is None and effort == "glance"):
-        prover, until = HintedProver(theory, seed), time.process_time() + _ALONE
+        prover, until = Prover(theory, seed), time.process_time() + _ALONE
         if not alone:
             waiting = deque(sorted(indices, key=lambda index: len(work.tasks[index].symbols)))
         while waiting and (alone or time.process_time() < until):

@@ -10,6 +10,10 @@ from accordant.model.sorts import DeclaredSort
 from accordant.model.term import Element, Sort, Symbol
 from accordant.prove.obligations import Hypothesis, Obligations
 
+Effort = Literal["peek", "glance", "short", "long", "on to short", "on to long"]
+"""How much is tried, least first. `on to` leaves out the attempts of the effort before, which were
+made in vain. `peek` sorts out the obligations for which hints are worth asking."""
+
 
 @dataclass(frozen=True, slots=True)
 class Theory:

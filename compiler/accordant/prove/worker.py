@@ -6,9 +6,8 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from accordant.prove.hints import HintedProver
 from accordant.prove.obligations import Task
-from accordant.prove.prover import Effort, Finding, Theory
+from accordant.prove.prover import Effort, Finding, Prover, Theory
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +31,7 @@ class Question:
 
 def begin(setup: Setup) -> Callable[[Question], Finding]:
     """Return what answers questions on one theory."""
-    prover = HintedProver(setup.theory, setup.seed)
+    prover = Prover(setup.theory, setup.seed)
 
     def answer(question: Question) -> Finding:
         deadline = time.monotonic() + question.seconds
