@@ -7,37 +7,33 @@ one kind of set to deal with, besides the quorums of all nodes.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import assert_never
-
-from accordant.model import system
 from accordant.model.forms import quantified, rebuild
 from accordant.model.layout import Leaf
 from accordant.model.sorts import RoleSort, SetSort
-from accordant.model.system import Boolean, Comparison, Condition, Linear, Model, QuorumLayout
+from accordant.model.system import (
+    Boolean,
+    Model,
+    Quantity,
+    QuorumLayout,
+)
 from accordant.model.term import (
     BOOL,
     INT,
     ONE,
     ZERO,
     Apply,
-    Number,
     Quantified,
     Sort,
     Symbol,
     Term,
     Var,
-    arithmetic,
-    at_most,
     conjunction,
-    disjunction,
-    equal,
     forall,
     implication,
     ite,
-    negation,
     summation,
 )
+from accordant.prove.size_axioms import as_formula
 
 
 def any_set(role: Sort) -> QuorumLayout:
@@ -117,38 +113,16 @@ def _inside(node: Term, whole: Var) -> Term:
 def _is_quorum(quorum: QuorumLayout, members: Var, base: Var) -> Term:
     node = Var(f"node of {members.name}", quorum.of)
     size, total = (summation((node,), ite(_inside(node, s), ONE, ZERO)) for s in (members, base))
-    known = {("size", ""): size, ("total", quorum.of.name): total}
+
+    def value(quantity: Quantity) -> Term:
+        name = quantity.name
+        if quantity.kind == "parameter":
+            return Apply(Symbol(name, (), INT, False, kind="parameter", declared=name), ())
+        if quantity.kind == "size":
+            return size
+        return (
+            total if name == quorum.of.name else summation((Var(f"any {name}", Sort(name)),), ONE)
+        )
+
     within = forall((node,), implication(_inside(node, members), _inside(node, base)))
-    return conjunction((within, _condition(quorum.threshold, known)))
-
-
-def _condition(condition: Condition, known: Mapping[tuple[str, str], Term]) -> Term:
-    match condition:
-        case Comparison(operator=operator):
-            left, right = _linear(condition.left, known), _linear(condition.right, known)
-            if operator in ("=", "!="):
-                holds = equal(left, right)
-            else:
-                holds = at_most(left, right) if operator in ("<=", ">") else at_most(right, left)
-            return negation(holds) if operator in ("!=", "<", ">") else holds
-        case Boolean(operator=connective, operands=operands):
-            parts = [_condition(operand, known) for operand in operands]
-            if connective == "not":
-                return negation(parts[0])
-            return disjunction(parts) if connective == "or" else conjunction(parts)
-    assert_never(condition)
-
-
-def _linear(term: Linear, known: Mapping[tuple[str, str], Term]) -> Term:
-    match term:
-        case system.Number(value=value):
-            return Number(value)
-        case system.Quantity(kind=kind, name=name):
-            if kind == "parameter":
-                return Apply(Symbol(name, (), INT, False, kind="parameter", declared=name), ())
-            if kind == "size":
-                return known["size", ""]
-            return known.get((kind, name), summation((Var(f"any {name}", Sort(name)),), ONE))
-        case system.Arithmetic(operator=operator, left=left, right=right):
-            return arithmetic(operator, _linear(left, known), _linear(right, known))
-    assert_never(term)
+    return conjunction((within, as_formula(quorum.threshold, value)))

@@ -35,7 +35,6 @@ from accordant.model.term import (
     Element,
     Equal,
     Not,
-    Number,
     Or,
     Sort,
     Symbol,
@@ -54,7 +53,7 @@ from accordant.model.term import (
 from accordant.prove.direct_terms import Clause, Encoder, bound_in, is_element, size
 from accordant.prove.obligations import Question
 from accordant.prove.translate import Translator, assume
-from accordant.prove.triggers import noticed
+from accordant.prove.triggers import is_pattern, noticed
 
 _PATTERNS: Final = 16
 """The most alternative triggers of one clause."""
@@ -255,14 +254,7 @@ class Direct:
         patterns: list[tuple[Term, ...]] = [(trigger,) for trigger in clause.triggers]
         patterns = patterns or [*islice(self._triggers(clause, variables, reach), _PATTERNS)]
         made = self._new_witnesses(body).difference(*map(symbols_of, patterns[0]))
-        # `MultiPattern` drops its references to its arguments before Z3 reads them: hold them here.
-        held = [[translate(term) for term in pattern] for pattern in patterns]
-        return z3.ForAll(
-            [self._translator.variable(variable) for variable in variables],
-            translate(body),
-            weight=_WITNESS if made else 1,
-            patterns=[z3.MultiPattern(*terms) for terms in held],
-        )
+        return self._translator.clause(variables, body, patterns, _WITNESS if made else 1)
 
     def _new_witnesses(self, term: Term) -> set[Symbol]:
         """Return the witnesses in a term that an instance may make anew."""
@@ -281,7 +273,7 @@ class Direct:
         """Yield sets of terms in which all variables occur."""
         assumed: list[Term] = [*_premises(clause.literals)]
         terms = dict.fromkeys(t for literal in clause.literals for t in subterms(literal))
-        reads = [t for t in terms if isinstance(t, Apply) and bound_in(t) and _is_pattern(t)]
+        reads = [t for t in terms if isinstance(t, Apply) and bound_in(t) and is_pattern(t)]
         reads = [t for t in reads if not self._new_witnesses(t)]
         covered = {variable for atom in assumed for variable in bound_in(atom)}
         choices: list[list[Term]] = []
@@ -374,15 +366,10 @@ def _is_length(term: Term) -> bool:
     return isinstance(term, Apply) and len(term.arguments) == 1 and term == size(*term.arguments)
 
 
-def _is_pattern(term: Term) -> bool:
-    """Whether it has no arithmetic or formula inside, which Z3 can't match."""
-    return all(isinstance(t, Apply | Var | Element | Truth | Number) for t in subterms(term))
-
-
 def _premises(literals: Iterable[Term]) -> Iterator[Apply]:
     for literal in literals:
         atom = literal.operand if isinstance(literal, Not) else None
-        if isinstance(atom, Apply) and bound_in(atom) and _is_pattern(atom):
+        if isinstance(atom, Apply) and bound_in(atom) and is_pattern(atom):
             yield atom
 
 
@@ -393,7 +380,7 @@ def _solved(clause: Clause) -> Clause:
         if isinstance(literal, Not) and isinstance(equation := literal.operand, Equal):
             for side, other in (children(equation), children(equation)[::-1]):
                 free = isinstance(side, Var) and bound_in(side) and side not in bound_in(other)
-                if free and isinstance(side, Var) and (side not in matched or _is_pattern(other)):
+                if free and isinstance(side, Var) and (side not in matched or is_pattern(other)):
                     body = instantiate(disjunction(clause.literals), {side: other})
                     return _solved(Clause(body.operands if isinstance(body, Or) else (body,)))
     return clause

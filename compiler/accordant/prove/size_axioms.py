@@ -12,7 +12,7 @@ every execution. The model leaves it out, since its instances already satisfy it
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from itertools import islice, product
 
 from accordant.model import system
@@ -102,7 +102,8 @@ def axioms_about_totals(model: Model) -> Iterator[Axiom]:
             used = set(system.quantities(part))
             if used <= parameters.keys() | totals.keys() and not used <= parameters.keys():
                 name = f"{assumption.parameter}: assumption {number} about totals"
-                yield Axiom(name, _formula(part, parameters | totals), "parameter", assumption.span)
+                formula = as_formula(part, (parameters | totals).__getitem__)
+                yield Axiom(name, formula, "parameter", assumption.span)
 
 
 def _conjuncts(condition: Condition) -> list[Condition]:
@@ -111,7 +112,8 @@ def _conjuncts(condition: Condition) -> list[Condition]:
     return [condition]
 
 
-def _formula(condition: Condition, values: Mapping[Quantity, Term]) -> Term:
+def as_formula(condition: Condition, values: Callable[[Quantity], Term]) -> Term:
+    """Return a threshold or an assumption as a formula, given a term for each quantity."""
     if isinstance(condition, Comparison):
         left, right = _term(condition.left, values), _term(condition.right, values)
         return {
@@ -122,13 +124,13 @@ def _formula(condition: Condition, values: Mapping[Quantity, Term]) -> Term:
             ">=": at_most(right, left),
             "<": negation(at_most(right, left)),
         }[condition.operator]
-    operands = [_formula(operand, values) for operand in condition.operands]
+    operands = [as_formula(operand, values) for operand in condition.operands]
     if condition.operator == "not":
         return negation(operands[0])
     return disjunction(operands) if condition.operator == "or" else conjunction(operands)
 
 
-def _term(term: Linear, values: Mapping[Quantity, Term]) -> Term:
+def _term(term: Linear, values: Callable[[Quantity], Term]) -> Term:
     if isinstance(term, system.Arithmetic):
         return arithmetic(term.operator, _term(term.left, values), _term(term.right, values))
-    return values[term] if isinstance(term, Quantity) else Number(term.value)
+    return values(term) if isinstance(term, Quantity) else Number(term.value)

@@ -148,6 +148,20 @@ class Translator:
                 raise ValueError("sums, lists and maps must be encoded before they are translated")
         assert_never(term)
 
+    def clause(
+        self, variables: Sequence[Var], body: Term, triggers: Sequence[Sequence[Term]], weight: int
+    ) -> Any:
+        """Translate a universal formula that is instantiated where one of its triggers occurs."""
+        # `MultiPattern` drops its references to its arguments before Z3 reads them: hold them here.
+        held = [[self.term(term) for term in trigger] for trigger in triggers]
+        return z3.ForAll(
+            [self.variable(variable) for variable in variables],
+            self.term(body),
+            weight=weight,
+            patterns=[z3.MultiPattern(*terms) for terms in held],
+            qid=self.label,
+        )
+
     def _arithmetic(self, term: Arithmetic | AtMost) -> Any:
         """Translate as `_application` does. Lemmas about sums repeat many terms, so keep them."""
         found = self._computed.get(term)

@@ -191,15 +191,9 @@ class Matching:
         if not variables:
             return self.translator.term(body)
         patterns = {frozenset(atoms): None for atoms in self._covers(clause, variables, forward)}
-        # `MultiPattern` drops its references to its arguments before Z3 reads them: hold them here.
-        terms = [[self.translator.term(a) for a in sorted(atoms, key=repr)] for atoms in patterns]
-        return z3.ForAll(
-            [self.translator.variable(v) for v in variables],
-            self.translator.term(body),
-            weight=1 if self._weight == 1 or not self._is_witnessing(clause) else self._weight,
-            patterns=[z3.MultiPattern(*atoms) for atoms in terms],
-            qid=self.translator.label,
-        )
+        weight = 1 if self._weight == 1 or not self._is_witnessing(clause) else self._weight
+        ordered = [sorted(atoms, key=repr) for atoms in patterns]
+        return self.translator.clause(variables, body, ordered, weight)
 
     def _is_witnessing(self, clause: _Clause) -> bool:
         """Whether a clause has a witness other than a position in a list."""
@@ -215,7 +209,7 @@ class Matching:
         wanted = frozenset(variables)
         for literal in clause.literals:
             for atom, positive in _atoms(literal, True):
-                if not _is_pattern(atom):
+                if not is_pattern(atom):
                     continue
                 found = free_variables(atom) & wanted
                 if found and not positive:
@@ -269,7 +263,7 @@ class Matching:
         for child in children(term):
             yield from self._observed(child, kind in ("observer", "constructor"))
         wanted = kind == "observer" or (argument and kind != "constructor")
-        if wanted and isinstance(term, Apply) and term.sort != BOOL and _is_pattern(term):
+        if wanted and isinstance(term, Apply) and term.sort != BOOL and is_pattern(term):
             yield from (term,) if self._witnesses.isdisjoint(symbols_of(term)) else ()
 
 
@@ -277,7 +271,7 @@ def _is_flat(atom: Apply) -> bool:
     return not any(isinstance(term, Apply) and term.arguments for term in atom.arguments)
 
 
-def _is_pattern(atom: Apply) -> bool:
+def is_pattern(atom: Term) -> bool:
     """Whether it has no arithmetic or formula inside, which Z3 can't match."""
     return all(isinstance(t, Apply | Var | Element | Truth | Number) for t in subterms(atom))
 
@@ -286,7 +280,7 @@ def _integer_values(term: Term) -> Iterator[Apply]:
     """Yield the applications of integer-valued functions outside of quantifiers."""
     if isinstance(term, Apply) and term.symbol.kind == "observer" and term.sort == INT:
         return  # see `Matching._observed`
-    if isinstance(term, Apply) and term.sort == INT and _is_pattern(term):
+    if isinstance(term, Apply) and term.sort == INT and is_pattern(term):
         yield term
     elif not isinstance(term, Quantified):
         for child in children(term):

@@ -78,10 +78,7 @@ def findings(
             found.extend(_initial_states(model, search, deadline))
         if not any(finding.severity == "error" for finding in found):
             found.extend(_actions(model, search, evidence, deadline))
-    for item in model.properties:
-        if item.name in evidence.redundant:
-            message = f"{item.name} follows from the other properties"
-            found.append(Finding("note", "redundant", item.name, message, item.span))
+    found += _redundant(model, evidence.redundant)
     return tuple(sorted(found, key=lambda finding: finding.severity != "error"))
 
 
