@@ -1,4 +1,4 @@
-"""What the solver frees stays with this process.
+"""A setting of the C allocator that keeps the solver's freed memory in this process.
 
 Each attempt to prove something has a solver of its own, whose first 16 MB are freed with it. As
 the C library is set, they may go back to the system each time, and come again as 4,000 new pages:

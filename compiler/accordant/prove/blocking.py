@@ -1,4 +1,4 @@
-"""A chase that takes a new element only where none of those that it has will do.
+"""Model-based instantiation that takes a new element only where no known one will do.
 
 The solver likes all terms to differ. Where each node asks for a record and each record for a node,
 its models grow without end, though a small one exists. So it is wished of each element which is
@@ -22,7 +22,7 @@ from accordant.prove.obligations import Hypothesis
 from accordant.prove.rules import Rule, Signature
 
 _MANY = 6
-"""Elements of a sort beyond which a tight chase wishes for fewer."""
+"""Elements of a sort beyond which `TightChase` wishes for fewer."""
 
 
 class FrugalChase(Chase):

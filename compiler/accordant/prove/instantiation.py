@@ -218,7 +218,7 @@ class Chase:
         return int(found[1]) if found else 0
 
     def _proof(self, digests: Set[str]) -> Result:
-        """Return a proof that leans on some hypotheses, and what goes without saying of them."""
+        """Return a proof from some hypotheses, and from those that the encoding builds in."""
         signature = self._signature
         used = set[Symbol]().union(
             *map(symbols_of, self._formulas),

@@ -1,7 +1,7 @@
-"""Integers as an ordered sort with a successor, for the chase, which knows no arithmetic.
+"""Integers as an ordered sort with a successor, for `instantiation`, which has no arithmetic.
 
-Many obligations only compare integers and add one, or do not depend on them at all. The chase is
-the best prover for those (see `instantiation`), so it gets a weakened copy of the question:
+Many obligations only compare integers and add one, or do not depend on them at all. Model-based
+instantiation is the best engine for those, so it gets a weakened copy of the question:
 
 - `a <= b` is `not b < a` in a new ordered sort;
 - each literal, and each ground arithmetic term, is a constant of which its order is known;
@@ -59,7 +59,7 @@ _LESS: Final = Symbol("ordered integer.<", (_ORDERED, _ORDERED), BOOL, False, ki
 _NEXT: Final = Symbol("ordered integer.next", (_ORDERED, _ORDERED), BOOL, False)
 
 _ARGUMENTS: Final = 3
-"""A list or map with more arguments is treated like arithmetic: the chase tabulates functions."""
+"""A list or map with more arguments is treated like arithmetic: models tabulate functions."""
 
 
 class IntegerOrder:

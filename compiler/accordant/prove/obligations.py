@@ -112,7 +112,7 @@ class Task:
 
     The obligation holds if `formulas` (the guard and the negated goal, over constants that are
     free variables) contradict the axioms and, if `inductive`, the properties. `digest` is of
-    `formulas` alone. `given` names the assertions that are among them: a proof leans on these.
+    `formulas` alone. `given` names the assertions that are among them: a proof depends on them.
     """
 
     obligation: Obligation

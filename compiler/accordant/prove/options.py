@@ -36,7 +36,7 @@ class VerifyOptions:
     `vacuity`: false only where the caller checks a larger system for it.
     `endless`: whether the search beside inference may use all of inference's time, if that is more
     than `search_seconds`, and go on to ever larger instances.
-    `advisor`: who suggests hypotheses for the obligations that are not proved at a glance.
+    `advisor`: who suggests hypotheses for the obligations that the first attempts leave open.
     """
 
     timeout: float = 300.0
