@@ -22,24 +22,23 @@ from msgspec import structs
 
 from accordant.deadline import time_left
 from accordant.finite.integers import has_computed_values, has_integers
+from accordant.model.claims import assertions_of, has_claims
+from accordant.model.claims import names_of as names_of
 from accordant.model.system import Model, Property
 from accordant.model.term import subterms
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
+from accordant.pipeline.linearizable import with_objects
+from accordant.pipeline.time_limit import report_in_time
 from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import assumptions, work_of
-from accordant.prove.claims import assertions_of, has_claims
-from accordant.prove.claims import names_of as names_of
 from accordant.prove.corollaries import Corollaries
-from accordant.prove.dependencies import closure, dependencies
 from accordant.prove.facts import contradictory, prove_facts, usable
-from accordant.prove.linearizable import with_objects
 from accordant.prove.obligations import Obligations, Task
+from accordant.prove.options import Progress as Progress
 from accordant.prove.options import VerifyOptions as VerifyOptions
-from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
-from accordant.prove.unfinished import Progress as Progress
-from accordant.prove.unfinished import report_in_time
-from accordant.prove.vacuity_checks import hollow, remembered, vacuity_of_part
+from accordant.prove.solve import NOT_ASKED, Answer, Failed, closure, dependencies, solve
+from accordant.prove.vacuity import remembered, vacuity_of_part, vacuity_of_whole
 from accordant.verdict import (
     EventualityResult,
     FactProved,
@@ -252,7 +251,7 @@ class _Verification:
                 return ()  # only models without errors are remembered
             return vacuity_of_part(self.work, self.search, covered, self.left)
         if findings is None:
-            findings = hollow(
+            findings = vacuity_of_whole(
                 self.work,
                 self.search,
                 self.finder,
@@ -513,8 +512,7 @@ class _Verification:
             return None
         if has_computed_values(self.model):  # `finder` has asked Z3 already
             return None
-        from accordant.prove.bounded import find_structure  # loads Z3, which is seldom needed here
-        from accordant.prove.counterexample import from_encoded, minimise
+        from accordant.prove.finite_models import find_structure, from_encoded, minimise  # loads Z3
 
         state = find_structure(self.work, answer.task, seconds=seconds, seed=self.options.seed)
         if state is None:

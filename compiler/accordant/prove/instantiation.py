@@ -41,7 +41,7 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.prove.candidate import Candidate, Name, any_of, model_of
+from accordant.prove.ground_model import Candidate, Name, any_of, model_of
 from accordant.prove.obligations import Hypothesis, total_digest
 from accordant.prove.rules import Rule, Signature
 
@@ -218,7 +218,7 @@ class Chase:
         return int(found[1]) if found else 0
 
     def _proof(self, digests: Set[str]) -> Result:
-        """Return a proof that leans on some hypotheses, and what goes without saying of them."""
+        """Return a proof from some hypotheses, and from those that the encoding builds in."""
         signature = self._signature
         used = set[Symbol]().union(
             *map(symbols_of, self._formulas),

@@ -73,8 +73,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.prove.base_sizes import with_known_bases
-from accordant.prove.totals import axioms_about_totals
+from accordant.prove.size_axioms import axioms_about_totals, with_known_bases
 from accordant.verdict import Obligation
 
 
@@ -113,7 +112,7 @@ class Task:
 
     The obligation holds if `formulas` (the guard and the negated goal, over constants that are
     free variables) contradict the axioms and, if `inductive`, the properties. `digest` is of
-    `formulas` alone. `given` names the assertions that are among them: a proof leans on these.
+    `formulas` alone. `given` names the assertions that are among them: a proof depends on them.
     """
 
     obligation: Obligation

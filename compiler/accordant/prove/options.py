@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeAlias
 
 from accordant.cache import Cache
 from accordant.modelcheck import LIVENESS_STATES
@@ -12,6 +13,9 @@ if TYPE_CHECKING:
     from accordant_common.workers.pool import Crew
 
     from accordant.prove.advice import Advisor
+
+Progress: TypeAlias = Callable[[int, int, str], None]
+"""Called with how much is done, of how much, and a word on what is being done."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +36,7 @@ class VerifyOptions:
     `vacuity`: false only where the caller checks a larger system for it.
     `endless`: whether the search beside inference may use all of inference's time, if that is more
     than `search_seconds`, and go on to ever larger instances.
-    `advisor`: who suggests hypotheses for the obligations that are not proved at a glance.
+    `advisor`: who suggests hypotheses for the obligations that the first attempts leave open.
     """
 
     timeout: float = 300.0

@@ -1,19 +1,19 @@
 """Solving: all tasks of a model, from the cache, in this process or in several.
 
-This module schedules; what is tried for one task, and why, is in `prover`. It does not import Z3,
+This module schedules; what is tried for one task is in `attempts`. It does not import Z3,
 so a run that is answered from the cache never loads it.
 
 Budgets count the solver's steps, and each attempt has a solver and a context of its own. So for the
 same seed what is proved does not depend on how busy the machine is, and hardly on the number of
 jobs: formulas are translated once a process, and on which side of an equation a term stands may
-differ with what was translated before it. A proof may then lean on other hypotheses.
+differ with what was translated before it. A proof may then depend on other hypotheses.
 """
 
 from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence, Set
 from contextlib import closing
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeAlias, Union
@@ -22,8 +22,8 @@ from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Crew, Job, Lost, Piece
 
 from accordant.cache import Cache
+from accordant.prove.cache_keys import Seals
 from accordant.prove.obligations import Obligations, Task, total_digest
-from accordant.prove.seals import Seals
 from accordant.prove.theory import Theory
 from accordant.verdict import Obligation, Proved, Unknown
 
@@ -57,7 +57,7 @@ NOT_ASKED: Final = Unknown("skipped, because another obligation is not proved")
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What came of one task. `core`: the names of the axioms and properties it leaned on.
+    """What came of one task. `core`: the names of the axioms and properties it used.
 
     A `corollary` derives the property from these in one state.
     """
@@ -77,6 +77,25 @@ class Answer:
     def leans_on(self) -> frozenset[str]:
         """The names of all that must be proved for the proof to count: assertions as well."""
         return frozenset((*self.core, *self.task.given))
+
+
+def dependencies(answers: Sequence[Answer]) -> dict[str, set[str]]:
+    """Return by name what the proofs of a property or assertion depend on."""
+    found: dict[str, set[str]] = {}
+    for answer in answers:
+        found.setdefault(answer.obligation.name, set()).update(answer.leans_on)
+    return found
+
+
+def closure(names: Set[str], depends: Mapping[str, Set[str]]) -> set[str]:
+    """Return `names` and all that these depend on, directly or not."""
+    reached, waiting = set[str](), list(names)
+    while waiting:
+        name = waiting.pop()
+        if name not in reached:
+            reached.add(name)
+            waiting += depends.get(name, ())
+    return reached
 
 
 def solve(
@@ -187,14 +206,14 @@ def _findings(
     """Yield the finding for each index that is still `wanted` when it is due, in any order."""
     if not indices:
         return
-    from accordant.prove.hints import HintedProver
+    from accordant.prove.prover import Prover
     from accordant.prove.worker import Setup
 
     theory = Theory.of(work)
     alone = (crew is None and jobs <= 1) or len(indices) <= _FEW
     waiting = deque(indices)
     if alone or (crew is None and effort == "glance"):
-        prover, until = HintedProver(theory, seed), time.process_time() + _ALONE
+        prover, until = Prover(theory, seed), time.process_time() + _ALONE
         if not alone:
             waiting = deque(sorted(indices, key=lambda index: len(work.tasks[index].symbols)))
         while waiting and (alone or time.process_time() < until):
