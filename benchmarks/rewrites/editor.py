@@ -139,7 +139,8 @@ class Editor:
             _compiled(source)
         except SpecError as error:
             first = error.diagnostics[0]
-            raise NotApplicable(f"the result would have {first.code}: {first.message}") from None
+            why = f"the result would have {first.code.value}: {first.message}"
+            raise NotApplicable(why) from None
         return source
 
     def texts(self, parts: Iterable[Node]) -> list[str]:

@@ -65,6 +65,8 @@ def _scatter(
     spec: Editor, role: tree.RoleDeclaration, variable: Variable, record: tree.RecordDeclaration
 ) -> None:
     declaration = variable.declaration
+    if any(clear.variable.text == variable.name for clear in every(tree.Clear, role)):
+        raise NotApplicable(f"`clear` is applied to `{variable.name}`")
     names = {f.name.text: spec.fresh(f"{variable.name}_{f.name.text}") for f in record.fields}
     key = declaration.type.key if isinstance(declaration.type, tree.MapType) else None
     spec.put(declaration, "")

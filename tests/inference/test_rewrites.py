@@ -79,6 +79,16 @@ def test_each_rewrite_changes_the_text(name):
 
 
 @pytest.mark.ci
+def test_several_rewrites_together_keep_the_number_of_reachable_states(states):
+    source = SPEC
+    for name in ("split_handlers", "counted_quorums", "variable_to_states", "states_to_enum"):
+        source = REWRITES[name](source)
+    for name in ("record_to_variables", "variables_to_record", "fields_to_record"):
+        source = REWRITES[name](source)
+    assert reachable(source) == states
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name, one in REWRITES.items() if one.states == "same"])
 def test_the_number_of_reachable_states_stays(name, states):
     assert reachable(REWRITES[name](SPEC)) == states > 100
