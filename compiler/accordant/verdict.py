@@ -408,6 +408,9 @@ class Inferred(Struct, frozen=True):
 
     Where inference gave up, `reason` says why, and `attempt` is the report on the spec with the
     lemmas found until then. `lemmas` are the name and text of each, whether they suffice or not.
+    `nearly` are those of unproved lemmas that are worth stating, after the declarations that they
+    need. `exhausted`: more time would not help inference. `facts`: those of proved quorum facts
+    that close an open obligation.
     """
 
     names: tuple[str, ...] = ()
@@ -416,6 +419,9 @@ class Inferred(Struct, frozen=True):
     reason: str = ""
     attempt: Report | None = None
     lemmas: tuple[tuple[str, str], ...] = ()
+    nearly: tuple[tuple[str, str], ...] = ()
+    exhausted: bool = False
+    facts: tuple[tuple[str, str], ...] = ()
 
 
 class Profiled(Struct, frozen=True):
