@@ -69,6 +69,7 @@ def _chosen(report: Report, nodes: Mapping[str, Node]) -> ObligationResult | Non
         waiting = blocked[result.obligation.name]
         return (
             isinstance(result.verdict, Refuted),
+            bool(report.inferred.facts) and lacks_fact(result),
             id(result) in current,
             result.obligation.kind == "initial",
             sum(nodes[name].kind != "invariant" for name in waiting),
@@ -76,6 +77,11 @@ def _chosen(report: Report, nodes: Mapping[str, Node]) -> ObligationResult | Non
         )
 
     return max((one for node in nodes.values() for one in node.open), key=priority, default=None)
+
+
+def lacks_fact(result: ObligationResult) -> bool:
+    """Whether an obligation fails only with quorums that do not meet their thresholds."""
+    return isinstance(result.verdict, Refuted) and not result.verdict.counterexample.real
 
 
 def _search(report: Report) -> tuple[NotReached | None, tuple[str, ...]]:
@@ -98,6 +104,16 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
     seconds = str(60 * math.ceil(max(_LEAST_SECONDS, _LONGER * report.seconds) / 60))
     longer = ("verify", "--timeout", seconds)
     gave_up = report.inferred.reason
+    if report.inferred.facts:
+        advice = "The proof needs a `fact` about these quorums. What follows is proved from the"
+        return f"{advice} thresholds, and closes an open obligation. Add it, then run:", "verify"
+    if report.inferred.nearly:
+        advice = "The lemmas below hold in all sampled states and the proof would use them, but"
+        advice += " they are not inductive yet. Add those that you believe, to see the step that"
+        advice += " each one fails in."
+        if report.inferred.exhausted:
+            return f"{advice} Inference continues from there:", "verify"
+        return f"{advice} Inference continues from there, and may need more time:", *longer
     if chosen is None or chosen.verdict == Unknown("out of time"):
         return "Give the proof more time:", *longer
     name = chosen.obligation.name
@@ -120,4 +136,6 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
     if gave_up == "time ran out":
         advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
         return f"{advice}. Or give both searches more time:", *longer
+    if report.inferred.exhausted:
+        advice += "; more time will not help inference"
     return f"{advice}. Inference continues from there:", "verify"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from textwrap import wrap
 from typing import TYPE_CHECKING
 
 from accordant.describe.common import spec_header
@@ -37,6 +39,26 @@ def unfinished_notes(one: Compiled, found: Found) -> tuple[str, ...]:
     """Return, in lines, what a search that did not complete a proof has found."""
     declarations = text_of(found.invariants) if found.invariants else ""
     return tuple(notes(found.reason, declarations, _state(one, found)))
+
+
+def exhausted_note(names: Collection[str], seconds: float) -> str:
+    """Return the message that inference has ended, while the search for executions has time."""
+    return (
+        f"note: inference has run out of candidates for {', '.join(sorted(names))}. "
+        f"Only the search for a bug goes on, for up to {seconds:.0f} s; `--search` shortens it."
+    )
+
+
+def postponed_notes(report: Report) -> tuple[str, ...]:
+    """Return why the open claims of a refuted spec have no inferred invariants."""
+    names = [result.property.name for result in report.properties if result.status == "unknown"]
+    if not names:
+        return ()
+    text = (
+        f"Inference stops when a claim is refuted, so {', '.join(names)} may still be provable. "
+        "Fix or remove what is refuted, and verify again."
+    )
+    return tuple(wrap(text, 96))
 
 
 def _state(one: Compiled, found: Found) -> str | None:

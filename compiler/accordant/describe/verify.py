@@ -215,6 +215,8 @@ def _failure(report: Report, path: str) -> doc.Failure | None:
         advice=failure.advice,
         command=failure.command,
         obligation=chosen,
+        additions=[doc.Lemma(*one) for one in report.inferred.facts or report.inferred.nearly],
+        exhausted=report.inferred.exhausted,
     )
 
 

@@ -274,11 +274,20 @@ class Relevant(Record, frozen=True):
     instance: list[str]
 
 
+class Lemma(Record, frozen=True):
+    """An inferred declaration."""
+
+    name: str
+    text: str
+
+
 class Failure(Record, frozen=True):
     """The obligation of a failed proof to work on, and the `command` to run next.
 
     `inference` is why that gave up. The search that is described by `searched` and `checked` found
-    no violation of the claims `not_violated`.
+    no violation of the claims `not_violated`. `additions` are declarations that the advice says to
+    add: proved quorum facts, or lemmas that are nearly inductive. `exhausted`: inference ran out of
+    candidates, not of time.
     """
 
     name: str | None
@@ -291,6 +300,8 @@ class Failure(Record, frozen=True):
     advice: str
     command: str
     obligation: Obligation | None
+    additions: list[Lemma] = []
+    exhausted: bool = False
 
 
 class SlowObligation(Goal, frozen=True):
@@ -472,13 +483,6 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
         yield from (one for one in self.properties if one.name not in self.inferred)
         yield from (*self.linearizabilities, *self.liveness)
         yield from self.scenarios
-
-
-class Lemma(Record, frozen=True):
-    """An inferred declaration."""
-
-    name: str
-    text: str
 
 
 class Inference(Document, frozen=True, kw_only=True, tag="infer"):

@@ -59,6 +59,35 @@ def missing_facts(model: Model, cache: Cache | None) -> tuple[QuorumFact, ...]:
     return tuple(claim for claim in found if not _follows(_about(claim.fact.formula), known))
 
 
+def further_facts(model: Model) -> Iterator[Declaration]:
+    """Yield claims that the searches do without, since they make proofs harder. None is proved.
+
+    They say that a set has a quorum, and that three quorums meet.
+    """
+    taken = declared_names(model)
+    for quorum in model.quorums:
+        if quorum.base is None:
+            continue
+        # The prover applies a fact about all sets only to those that are values of the spec.
+        role = quorum.of
+        for name, binder, base in (
+            ("a_set_has", f"forall {{s}}: set {role}: ", "{s}"),
+            ("all_have", "", f"{role}"),
+            ("all_but_one_have", f"forall {{n}}: {role}: ", f"({role} - {{n}})"),
+        ):
+            text = f"{binder}{base} != {{{{}}}} implies exists {{q}}: {quorum.name} of {base}: true"
+            yield _declaration(f"{name}_a_{snake(quorum.name)}", text, taken)
+    whole = [quorum for quorum in model.quorums if quorum.met is None and quorum.base is None]
+    for three in combinations_with_replacement(whole, 3):
+        if len({quorum.of for quorum in three}) == 1:
+            names = [quorum.sort.name for quorum in three]
+            text = "forall {{p}}: {}, {{q}}: {}, {{s}}: {}:\n        ".format(*names)
+            text += (
+                f"exists {{n}}: {three[0].of}: {{n}} in {{p}} and {{n}} in {{q}} and {{n}} in {{s}}"
+            )
+            yield _declaration("_".join(map(snake, names)) + "_meet", text, taken)
+
+
 def _follows(about: _About, known: Collection[_About]) -> bool:
     """Whether it says of quorums that they have a member, and these are known to meet others."""
     sorts, count, exists_ = about
@@ -165,9 +194,14 @@ def _unused(name: str, taken: Collection[str]) -> str:
 
 
 def _fact(name: str, formula: Term, text: str, taken: Collection[str]) -> QuorumFact:
+    declaration = _declaration(name, text, taken)
+    return QuorumFact(Fact(declaration.name, formula), declaration)
+
+
+def _declaration(name: str, text: str, taken: Collection[str]) -> Declaration:
     name = _unused(name, taken)
     text = text.format_map({variable: _unused(variable, taken) for variable in "npqst"})
     line = f"fact {name}: {text}"
     if len(line) > 100 or "\n" in line:
         line = f"fact {name}:\n    {text}"
-    return QuorumFact(Fact(name, formula), Declaration(name, f"{line}\n"))
+    return Declaration(name, f"{line}\n")

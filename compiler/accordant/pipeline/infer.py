@@ -73,7 +73,8 @@ def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> 
         structs.replace(result, status="proved") if result.property.name in found.proved else result
         for result in attempt.properties
     )
-    return structs.replace(attempt, properties=properties, inferred=unfinished(one, found, attempt))
+    inferred = unfinished(one, found, attempt, options)
+    return structs.replace(attempt, properties=properties, inferred=inferred)
 
 
 def _objection(one: Compiled, options: VerifyOptions) -> str | None:

@@ -9,16 +9,18 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import replace
+from itertools import count
 from typing import TYPE_CHECKING
 
 from msgspec import structs
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, time_left, unless
-from accordant.describe.infer import unfinished_notes
+from accordant.describe.failure import lacks_fact
+from accordant.describe.infer import exhausted_note, postponed_notes, unfinished_notes
 from accordant.diagnostics import Source, SpecError
 from accordant.finite.successors import apply
 from accordant.frontend import Compiled, compile_source
@@ -72,6 +74,12 @@ _FIRST_SEARCH = 2.0
 
 _LEAST = 1.0
 """Seconds without which the search for invariants does not begin."""
+
+_RETRY_SECONDS, _RETRIES = 20.0, 2
+"""Inference that has run out of candidates gets so many further seeds, within so many seconds."""
+
+_FACT_SECONDS = 30.0
+"""Seconds at most for finding out which quorum facts a proof lacks."""
 
 _ATTEMPT_SECONDS = 60.0
 """Seconds at most for verifying a spec with the lemmas of a search that failed."""
@@ -158,6 +166,7 @@ def verify_with_found(
     progress: Progress,
     seconds: float,
     on_verdict: Callable[[Result], None] = lambda result: None,
+    announce: Callable[[str], None] = lambda text: None,
 ) -> Report:
     """Verify a spec; where its own invariants do not suffice, with those that are found.
 
@@ -165,6 +174,7 @@ def verify_with_found(
     a quick look for one first. For what is neither proved nor refuted then, invariants are looked
     for, so many `seconds` at most, and executions beside that, as long as the options say. What is
     found first ends the other search. Inference that gives up early starts again with another seed.
+    `announce` is told when inference has ended for good, and the other search goes on.
     """
     if one.model.linearizabilities and options.objects:
 
@@ -172,14 +182,14 @@ def verify_with_found(
             model: Model, inner: VerifyOptions, progress: Progress, on_verdict: Tell
         ) -> Report:
             return verify_with_found(
-                replace(one, model=model), inner, progress, seconds, on_verdict
+                replace(one, model=model), inner, progress, seconds, on_verdict, announce
             )
 
         return with_objects(one.model, options, progress, on_verdict, rest)
     start, options = time.monotonic(), replace(options, advisor=_advice)
 
     def work(progress: Progress, on_verdict: Callable[[Result], None]) -> Report:
-        return _verify_with_found(one, options, progress, seconds, on_verdict)
+        return _verify_with_found(one, options, progress, seconds, on_verdict, announce)
 
     report = report_in_time(one.model, options.timeout, options.only, progress, on_verdict, work)
     return structs.replace(report, seconds=time.monotonic() - start)
@@ -199,6 +209,7 @@ def _verify_with_found(
     progress: Progress,
     seconds: float,
     on_verdict: Callable[[Result], None],
+    announce: Callable[[str], None],
 ) -> Report:
     wanted = sum(p.kind == "safety" for p in one.model.properties)
     if options.only or not (wanted or any(action.assertions for action in one.model.actions)):
@@ -213,7 +224,15 @@ def _verify_with_found(
     if seconds >= _LEAST:
         quick = replace(options, glance=max(_LEAST, _FIRST_SEARCH / max(1, wanted)))
     report = verify(one.model, quick, progress, waiting)
-    inferred = Inferred()
+    facts = missing_facts_of(one, (), report, options)
+    if facts and seconds >= _LEAST:
+        complete = _verify_with(one, facts, replace(options, search=False), progress)
+        if _is_proved(complete):
+            complete = _verify_with(one, facts, options, progress)
+        if _is_proved(complete):
+            keep(one.model, facts, options.cache)
+            return _report_rest(complete, on_verdict, waiting.reported)
+    inferred = Inferred(facts=_named(facts))
     usable = time_left() - min(_RESERVE * options.timeout, time_left() / 2)
     seconds = min(seconds, usable)
     unproved = [result for result in report.properties if result.status == "unknown"]
@@ -233,10 +252,13 @@ def _verify_with_found(
             if found is not None:
                 report = _with_some_proved(one, found, report, options, progress)
                 inferred = report.inferred
+                if found.exhausted and not search.has_ended and until.remaining > _RETRY_SECONDS:
+                    announce(exhausted_note(open_ - {*found.proved}, until.remaining))
                 progress(0, 1, "searching for a counterexample to the unproved properties")
                 search.wait(until.remaining)
             report = _with_answers(report, search.answers)
-        inferred = Inferred() if report.status == "refuted" else inferred
+    if report.status == "refuted":
+        inferred = Inferred(notes=postponed_notes(report) if seconds >= _LEAST else ())
     return _report_rest(structs.replace(report, inferred=inferred), on_verdict, waiting.reported)
 
 
@@ -268,13 +290,69 @@ def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: 
     return structs.replace(report, obligations=(stopped, *others))
 
 
-def unfinished(one: Compiled, found: Found, attempt: Report) -> Inferred:
+def missing_facts_of(
+    one: Compiled, lemmas: Sequence[Declaration], report: Report, options: VerifyOptions
+) -> tuple[Declaration, ...]:
+    """Return quorum facts that prove obligations which fail only with impossible quorums.
+
+    `report` is on the spec with the `lemmas`. The facts are those in the new proofs' unsat cores.
+    """
+    lacking = [*filter(lacks_fact, report.obligations)]
+    seconds = min(_FACT_SECONDS, time_left() / 2)
+    if not lacking or report.status == "refuted" or seconds < _LEAST:
+        return ()
+    from accordant.inference.quorum_facts import further_facts, missing_facts
+
+    usual = [found.declaration for found in missing_facts(one.model, options.cache)]
+    only = tuple({result.obligation.name: None for result in lacking})
+    chosen = replace(options, only=only, search=False, instances=False, vacuity=False)
+    best: tuple[int, tuple[Declaration, ...]] = 0, ()
+    for candidates in dict.fromkeys(((*usual,), (*usual, *further_facts(one.model)))):
+        new = [fact for fact in candidates if fact not in lemmas]
+        if not new or best[0] == len(lacking):
+            continue
+        try:
+            model = extended(one, (*lemmas, *new)).model
+        except SpecError:  # the language has no such fact about these quorums
+            continue
+        again = verify(model, replace(chosen, timeout=seconds / 2))
+        closed = [
+            result
+            for result in again.obligations
+            if isinstance(result.verdict, Proved) and _about(result) in map(_about, lacking)
+        ]
+        if len(closed) > best[0]:
+            best = len(closed), tuple(f for f in new if any(f.name in r.uses for r in closed))
+    return best[1]
+
+
+def _named(declarations: Iterable[Declaration]) -> tuple[tuple[str, str], ...]:
+    return tuple((declaration.name, declaration.text) for declaration in declarations)
+
+
+def _to_paste(one: Compiled, found: Found) -> tuple[Declaration, ...]:
+    """Return the nearly inductive lemmas after the declarations that they need, if they compile."""
+    needed = [*found.nearly]
+    for declaration in reversed(found.invariants):
+        if declaration.is_auxiliary and re.search(rf"\b{declaration.name}\b", text_of(needed)):
+            needed.insert(0, declaration)
+    try:
+        extended(one, needed)
+    except (SpecError, ValueError):
+        return ()
+    return tuple(needed)
+
+
+def unfinished(one: Compiled, found: Found, attempt: Report, options: VerifyOptions) -> Inferred:
     """Return what is reported of a search that did not complete the proof."""
     return Inferred(
         notes=unfinished_notes(one, replace(found, open=None)),
         reason=found.reason or "the prover gave up",
         attempt=attempt,
-        lemmas=tuple((d.name, d.text) for d in found.invariants),
+        lemmas=_named(found.invariants),
+        nearly=_named(_to_paste(one, found)),
+        exhausted=found.exhausted,
+        facts=_named(missing_facts_of(one, found.invariants, attempt, options)),
     )
 
 
@@ -283,11 +361,11 @@ def _with_some_proved(
 ) -> Report:
     """Return the report with the claims proved for which the inferred invariants suffice."""
     if not found.invariants:
-        return structs.replace(report, inferred=unfinished(one, found, report))
+        return structs.replace(report, inferred=unfinished(one, found, report, options))
     open_ = [r.property.name for r in report.properties if r.status == "unknown"]
     chosen = replace(options, only=(*open_, *(d.name for d in claims(found.invariants))))
     attempt = attempt_with(one, found, chosen, progress)
-    report = structs.replace(report, inferred=unfinished(one, found, attempt))
+    report = structs.replace(report, inferred=unfinished(one, found, attempt, options))
     again = {r.property.name: r for r in attempt.properties if r.property.name in open_}
     if all(name in again and again[name].status == "proved" for name in open_):
         return report  # the attempt was not checked for vacuity, so it completes no proof
@@ -353,8 +431,11 @@ def _attempts(
     deadline = Deadline(seconds)
     best = find_beside(one, options, search, progress, seconds)
     first = max(_LEAST, seconds - deadline.remaining)
-    while best is not None and not (best.complete or wanted <= {*best.proved}):
-        if search.has_ended or deadline.remaining < first:
+    for retries in count():
+        if best is None or best.complete or wanted <= {*best.proved}:
+            break
+        late = retries >= _RETRIES or seconds - deadline.remaining > _RETRY_SECONDS
+        if search.has_ended or deadline.remaining < first or (best.exhausted and late):
             break
         # The cache would make it start from the lemmas that have led nowhere.
         options = replace(options, seed=options.seed + _SEED_STEP, cache=None)
@@ -438,15 +519,14 @@ def _verify_with(
     """Verify a spec with some invariants more, like any other."""
     report = verify(extended(one, invariants).model, options, progress)
     names = tuple(declaration.name for declaration in claims(invariants))
-    count = sum(property_.name in names for property_ in report.model.properties)
+    number = sum(property_.name in names for property_ in report.model.properties)
     there = {property_.name for property_ in report.model.properties}
     names += tuple(n for n in _claim_names(invariants) if n in there and n not in names)
     properties = tuple(
-        structs.replace(result, found=count)
+        structs.replace(result, found=number)
         if result.property.kind == "safety" and result.status == "proved"
         else result
         for result in report.properties
     )
-    lemmas = tuple((declaration.name, declaration.text) for declaration in invariants)
-    inferred = Inferred(names, (), text_of(invariants), lemmas=lemmas)
+    inferred = Inferred(names, (), text_of(invariants), lemmas=_named(invariants))
     return structs.replace(report, properties=properties, inferred=inferred)

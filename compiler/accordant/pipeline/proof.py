@@ -46,7 +46,7 @@ def prove(
     with interruptible(give_up=None):
         with budget(settings.timeout) as deadline:
             seconds = infer_seconds(settings, settings.timeout)
-            report = verify_with_found(one, options, call.advance, seconds, on_verdict)
+            report = verify_with_found(one, options, call.advance, seconds, on_verdict, call.warn)
             if not options.only or report.rests_on:
                 call.advance(1, 1, "checking the delays against the assumptions")
                 report = with_delays(report, one, options.cache)

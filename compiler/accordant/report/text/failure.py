@@ -13,7 +13,7 @@ from accordant.report.text.plurals import plural
 
 WIDTH: Final = 100
 HEIGHT: Final = 27
-"""Lines at most. The report's title, its verdict and a blank line make that 30."""
+"""Lines at most, without text to paste. The title, the verdict and a blank line make that 30."""
 
 _LABEL: Final = 14
 """The column in which the text after a label starts."""
@@ -82,6 +82,12 @@ def failure_lines(
             break
         tallest.height = len(lines(tallest)) - 1
     return [line for part in parts for line in lines(part)]
+
+
+def addition_lines(failure: Failure | None, margin: str = "") -> Iterator[str]:
+    """Yield the declarations that the advice says to add, each after an empty line."""
+    for one in () if failure is None else failure.additions:
+        yield from ("", *(margin + line for line in one.text.splitlines()))
 
 
 def _status(report: Verification, failure: Failure) -> Iterator[_Block]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from accordant.document.proofs import Inference
-from accordant.report.text.failure import WIDTH, failure_lines
+from accordant.report.text.failure import WIDTH, addition_lines, failure_lines
 from accordant.report.text.plurals import plural
 
 
@@ -21,6 +21,7 @@ def inference_text(document: Inference) -> str:
     if document.attempt is not None and document.failure is not None:
         summary = failure_lines(document.attempt, document.failure, width=WIDTH - 2)
         lines += (f"# {line}".rstrip() for line in summary)
+        lines += addition_lines(document.failure, "# ")
         lines += ["", "# These invariants are inductive:", "", text] if text else []
         return "\n".join(lines).rstrip() + "\n"
     if text:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
+from textwrap import wrap
 from typing import Final
 
 from accordant.document.proofs import (
@@ -18,7 +19,7 @@ from accordant.document.proofs import (
     Verification,
 )
 from accordant.report.text import independent_checks
-from accordant.report.text.failure import failure_lines
+from accordant.report.text.failure import addition_lines, failure_lines
 from accordant.report.text.instances import (
     MONOTONE,
     execution_lines,
@@ -65,7 +66,8 @@ def verify_lines(document: Verification, details: bool = False) -> list[str]:
     if upgrade is not None and not upgrade.declared:
         lines = []
     elif held and document.failure is not None:
-        lines += (*failure_lines(document, document.failure, hint=True), "", _conclusion(document))
+        lines += failure_lines(document, document.failure, hint=True)
+        lines += (*addition_lines(document.failure), "", _conclusion(document))
     else:
         lines += (*_verdicts(document), *_rest(document), "", _conclusion(document))
     if upgrade is not None:
@@ -192,6 +194,9 @@ def _rest(document: Verification) -> Iterator[str]:
     yield from (f"  {one.severity}: {one.message}" for one in document.findings)
     yield from _executions(document)
     failed = [(one, one.counterexample) for one in document.obligations if one.counterexample]
+    if is_refuted(document) and document.inference_notes:  # inference may yet exclude the others
+        refuted = {one.name for one in document.properties if one.status == "refuted"}
+        failed = [(one, state) for one, state in failed if one.name in refuted]
     for index, (one, state) in enumerate(failed[:_SHOWN]):
         yield from ("", f"{violation(one)}:", *state.text.splitlines())
         if all(one.name != other.name for other, _ in failed[:index]):
@@ -202,6 +207,9 @@ def _rest(document: Verification) -> Iterator[str]:
     yield from undecided(document)
     if document.inference_notes:
         yield from ("", *(f"  {line}".rstrip() for line in document.inference_notes))
+    if document.failure is not None and document.failure.additions:
+        yield from ("", *wrap(f"Next: {document.failure.advice}", 100))
+        yield from (f"    {document.failure.command}", *addition_lines(document.failure))
 
 
 def _executions(document: Verification) -> Iterator[str]:

@@ -1,0 +1,95 @@
+"""Following the advice of a failed proof leads to a proof."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from accordant.inference.declaration import Declaration
+from accordant.inference.find import Found
+from accordant.pipeline import lemmas
+
+from tests.command.running import run
+from tests.command.test_json import printed
+
+SELF_REMOVAL = Path(__file__).parent / "self_removal.accord"
+QUICK = ("--jobs", "1", "--search", "0.2")
+
+RELAY = """\
+protocol Relay
+request Go
+message First
+message Second
+
+role Node never crashes:
+    done: bool
+    on request Go: broadcast First to Node
+    on First: broadcast Second to Node
+    on Second: done := true
+
+safety caused: forall n: Node: n.done implies requested Go
+"""
+SECOND = Declaration("second", "invariant second:\n    sent Second implies requested Go\n")
+
+
+def pasted(output: str) -> str:
+    """Return the declarations between the advice and the verdict."""
+    return output.partition("draws the proof's graph.\n")[2].rpartition("not proved")[0]
+
+
+@pytest.mark.ci
+def test_the_missing_quorum_fact_is_printed_and_completes_the_proof(tmp_path: Path) -> None:
+    facts = pasted(run("verify", SELF_REMOVAL, "--no-infer", *QUICK).out)
+    assert "exists q: Majority of (Node - n): true" in facts
+    (spec := tmp_path / "spec.accord").write_text(SELF_REMOVAL.read_text() + facts)
+    assert run("verify", spec, "--no-infer", *QUICK).code == 0
+
+
+@pytest.mark.slow
+def test_inference_adds_the_missing_quorum_fact() -> None:
+    assert run("verify", SELF_REMOVAL, "--jobs", "1").code == 0
+
+
+def test_nearly_inductive_lemmas_can_be_pasted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (spec := tmp_path / "spec.accord").write_text(RELAY)
+    failed = Found((), False, "the search made no progress", nearly=(SECOND,), exhausted=True)
+    with monkeypatch.context() as patch:
+        patch.setattr(lemmas, "_find", lambda *arguments: failed)
+        output = run("verify", spec, *QUICK, "--infer-time", "5").out
+        _, (document,) = printed("verify", str(spec), *QUICK, "--infer-time", "5")
+    assert document["failure"]["additions"] == [{"name": "second", "text": SECOND.text}]
+    assert document["failure"]["exhausted"]
+    spec.write_text(RELAY + pasted(output))
+    assert "does not preserve second" in run("verify", spec, "--no-infer", *QUICK).out
+    assert run("verify", spec, "--jobs", "1").code == 0
+
+
+def test_a_refuted_claim_does_not_make_another_lack_an_invariant(tmp_path: Path) -> None:
+    spec = tmp_path / "spec.accord"
+    spec.write_text(RELAY + "safety idle: not requested Go\n")
+    output = run("verify", spec, "--jobs", "1").out
+    assert "idle is violated by this execution" in output
+    assert "so caused may still be provable" in output
+    assert "needs another invariant" not in output
+    assert "does not preserve caused" not in output
+
+
+def test_the_end_of_inference_is_announced_while_the_search_goes_on(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (spec := tmp_path / "spec.accord").write_text(RELAY)
+    events: list[str] = []
+
+    def find(*arguments: object) -> Found:
+        events.append("infer")
+        return Found((), False, "the search made no progress", exhausted=True)
+
+    monkeypatch.setattr(lemmas, "_find", find)
+    monkeypatch.setattr(lemmas.Beside, "has_ended", False)
+    monkeypatch.setattr(lemmas.Beside, "wait", lambda self, seconds: events.append("wait"))
+    monkeypatch.setattr(lemmas, "_RETRIES", 0)
+    result = run("verify", spec, "--jobs", "1")
+    assert events == ["infer", "wait"]
+    assert "out of candidates for caused. Only the search for a bug goes on" in result.err
