@@ -37,7 +37,7 @@ def pasted(output: str) -> str:
     return output.partition("draws the proof's graph.\n")[2].rpartition("not proved")[0]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_missing_quorum_fact_is_printed_and_completes_the_proof(tmp_path: Path) -> None:
     facts = pasted(run("verify", SELF_REMOVAL, "--no-infer", *QUICK).out)
     assert "exists q: Majority of (Node - n): true" in facts
@@ -50,6 +50,7 @@ def test_inference_adds_the_missing_quorum_fact() -> None:
     assert run("verify", SELF_REMOVAL, "--jobs", "1").code == 0
 
 
+@pytest.mark.ci
 def test_nearly_inductive_lemmas_can_be_pasted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
