@@ -89,7 +89,7 @@ def merge_handlers(spec: Editor) -> None:
         ):
             raise NotApplicable("a handler matches a pattern")
         fields = [spec.fresh("field") for _ in range(max(len(h.event.patterns) for h, _ in group))]
-        sender, arms, tests = spec.fresh("sender"), [], []
+        sender, arms, tests = spec.fresh("sender"), list[str](), list[str]()
         for handler, state in group:
             names = dict(zip(spec.texts(handler.event.patterns), fields, strict=False))
             names |= {handler.event.sender.text: sender} if handler.event.sender else {}
