@@ -141,7 +141,12 @@ def test_a_run_that_is_interrupted_says_so(monkeypatch: pytest.MonkeyPatch) -> N
     told: list[Result] = []
 
     def until_the_first_property(
-        one: Model, options: object, shown: object, seconds: float, tell: Callable[[Result], None]
+        one: Model,
+        options: object,
+        shown: object,
+        seconds: float,
+        tell: Callable[[Result], None],
+        announce: object,
     ) -> Report:
         def counted(result: Result) -> None:
             tell(result)
