@@ -80,6 +80,8 @@ def test_when_time_runs_out_what_holds_is_told_and_what_is_open() -> None:
     result = find(registration(), Options(seconds=600.0, states=500), late)
     assert (result.complete, result.broken) == (False, "one_owner")
     assert result.open is not None
+    assert not result.exhausted
+    registration("\n".join([REGISTRATION, *(d.text for d in (*result.invariants, *result.nearly))]))
     without = REGISTRATION[: REGISTRATION.index("safety")]
     assert proved("\n".join([without, *(d.text for d in result.invariants)]))
 
@@ -112,3 +114,8 @@ def test_a_quorum_has_a_correct_member_where_no_two_meet() -> None:
         f"fact certain_has_a_member: forall p: Certain: {has}\n",
         f"fact echoed_meets_echoed: forall p, q: Echoed: {both}\n",
     ]
+
+
+def test_a_search_that_ends_before_its_time_says_so() -> None:
+    assert found(GREEDY).exhausted
+    assert not found(REGISTRATION).exhausted

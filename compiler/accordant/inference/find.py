@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import count
+from itertools import count, islice
 
 from msgspec import structs
 
@@ -59,6 +59,9 @@ _AGAIN = 2
 _INAPT = 24
 """What a word costs more that does not behave as it is meant to."""
 
+_NEARLY = 4
+"""The most lemmas in `Found.nearly`."""
+
 _LAST_SECONDS = 10.0
 """Seconds for the proof of what is told of a search that did not succeed."""
 
@@ -89,7 +92,9 @@ class Found:
     `complete`: the prover has shown all properties with these `invariants`, for all sizes.
     Otherwise they are those that hold by themselves, and `reason` says what is in the way: `broken`
     is the name of a claim, `open` a step that breaks it, from a state that nothing excludes.
-    `proved` are the safety properties that they do suffice for.
+    `proved` are the safety properties that they do suffice for. `nearly` are a few further lemmas
+    that hold in all samples and that an open claim needs, but that are not proved. `exhausted`:
+    every search ended before its time did.
     """
 
     invariants: tuple[Declaration, ...]
@@ -98,6 +103,8 @@ class Found:
     broken: str = ""
     open: Counterexample | None = None
     proved: tuple[str, ...] = ()
+    nearly: tuple[Declaration, ...] = ()
+    exhausted: bool = False
 
 
 def find(
@@ -108,7 +115,7 @@ def find(
     """Return invariants that the safety properties and assertions of a model need."""
     scope = sizes.first(model)
     if scope is None:
-        return Found((), False, "the spec allows no small number of nodes")
+        return Found((), False, "the spec allows no small number of nodes", exhausted=True)
     chosen = options or Options()
     chosen = replace(chosen, seconds=min(chosen.seconds, time_left()))
     try:
@@ -131,7 +138,8 @@ def _find(model: Model, scope: Scope, options: Options, progress: Callable[[str]
         return first
     rest = replace(options, seconds=deadline.remaining)
     second = _NumericFinding(model, scope, rest, progress).result()
-    return second if second.complete or len(second.proved) > len(first.proved) else first
+    best = second if second.complete or len(second.proved) > len(first.proved) else first
+    return replace(best, exhausted=first.exhausted and second.exhausted)
 
 
 def _last(seconds: float) -> Deadline:
@@ -180,6 +188,18 @@ class _Problem:
         )
         return (*facts, *own)
 
+    def _nearly(
+        self, lemmas: Iterable[Claim], said: Collection[Declaration]
+    ) -> tuple[Declaration, ...]:
+        """Return the first few lemmas that compile with the spec and what is `said`."""
+        names = {declaration.name for declaration in said}
+        derived = () if self.schema is None else self.schema.histories.bodies
+        missing = {symbol for symbol in derived if symbol.name not in names}
+        usable = (c for c in lemmas if isinstance(c, Lemma))
+        usable = (c for c in usable if missing.isdisjoint(symbols_of(c.formula)))
+        model = self.model if self.schema is None else self.schema.histories.model
+        return declarations(model, [*islice(usable, _NEARLY)], self.taken | names)
+
 
 class _Finding(_Problem):
     def __init__(
@@ -191,7 +211,8 @@ class _Finding(_Problem):
 
     def result(self) -> Found:
         try:
-            return self._result()
+            found = self._result()
+            return replace(found, exhausted=not found.complete)
         except OutOfTime:
             self._remember()
             return self._partial(
@@ -357,10 +378,11 @@ class _Finding(_Problem):
         if stuck is None or stuck.found is None or not stuck.found.whole:
             stuck = self._open(model, self.search.argument.wanted, [*proved])
         said, names = self._said(proofs, proved), tuple(p.name for p in safety if p in proved)
+        nearly = self._nearly((c for c in argument.needed() if c not in proved), said)
         if stuck is None or stuck.found is None:
-            return Found(said, False, reason, proved=names)
+            return Found(said, False, reason, proved=names, nearly=nearly)
         shown = Counterexample(stuck.found.state, stuck.found.step, None)
-        return Found(said, False, reason, stuck.name, shown, names)
+        return Found(said, False, reason, stuck.name, shown, names, nearly)
 
     def _open(self, model: Model, wanted: list[Claim], proved: list[Claim]) -> Stuck | None:
         """Return a step that breaks what the spec claims, from a state in which all is so."""
@@ -389,19 +411,21 @@ class _NumericFinding(_Problem):
         if found.complete or len(found.proved) >= len(proved):
             return found
         reason = f"no candidate invariants make {', '.join(proof.open)} inductive"
-        return Found(said, False, reason, proved=proved)
+        return Found(said, False, reason, proved=proved, exhausted=found.exhausted)
 
     def _general(self) -> Found:
         search = NumericSearch(
             self.model, self.scope, self.options.seed, self.deadline, self.progress, self._argument
         )
         reason = search.run()
+        exhausted, nearly = self.deadline.remaining > 0, search.houdini.nearly()
         proved = search.proved(_last(_LAST_SECONDS))
         said = self._said(search.houdini, proved)
         if not reason:
             return Found(said, True)
         safety = (p.name for p in self.model.properties if p.kind == "safety" and p in proved)
-        found = Found(said, False, reason, proved=tuple(safety))
+        found = Found(said, False, reason, proved=tuple(safety), exhausted=exhausted)
+        found = replace(found, nearly=self._nearly(nearly, said))
         obligation = search.houdini.failure() if time_left() > _LAST_SECONDS else None
         step = obligation and self._breaking(obligation, proved, search.houdini)
         return replace(found, broken=obligation.name, open=step) if obligation and step else found

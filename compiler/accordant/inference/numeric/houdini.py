@@ -93,6 +93,16 @@ class Houdini(Ledger):
                 return structs.replace(task.obligation, name=claim.name)
         return None
 
+    def nearly(self) -> list[Claim]:
+        """Return the dropped lemmas that open claims have used, those with most proofs first."""
+        tasks = (task for claim in self.open for task in self._tasks.get(claim, ()))
+        used = dict.fromkeys(c for task in tasks for c in self._cores.get(task.digest, ()))
+
+        def unproved(lemma: Claim) -> int:
+            return sum(task.digest not in self._cores for task in self._tasks_of(lemma))
+
+        return sorted(_lemmas(c for c in used if c in self.dropped), key=unproved)
+
     def run(self, candidates: Sequence[Candidate], log: Callable[[str], None]) -> None:
         """Prove as many of the wanted claims as the candidates allow. Raises `OutOfTime`."""
         self._candidates, self.dropped = candidates, dict.fromkeys(self.false)
