@@ -27,6 +27,7 @@ from accordant.model.term import (
     disjunction,
     negation,
 )
+from accordant.prove.counted import with_quorum_tests
 from accordant.prove.obligations import Obligations, Task, obligations
 from accordant.prove.relational import relationalise
 
@@ -34,7 +35,7 @@ from accordant.prove.relational import relationalise
 def work_of(model: Model, facts: Sequence[Axiom], *, lemmas: bool = True) -> Obligations:
     """Return all that is to be shown of a model; see `obligations`."""
     switched = _switched(model)
-    work = obligations(switched, relationalise(switched), facts, lemmas=lemmas)
+    work = obligations(switched, relationalise(with_quorum_tests(switched)), facts, lemmas=lemmas)
     if switched is model:
         return work
     originals = {action.name: action for action in model.actions}
