@@ -19,9 +19,9 @@ class Declaration:
 
     @property
     def is_auxiliary(self) -> bool:
-        """Whether it is a `history` or a `definition`: invariants use it, and it claims nothing."""
+        """Whether it is a `history`, `definition` or `quorum`, which only invariants use."""
         first = next((line for line in self.text.split("\n") if not line.startswith("#")), "")
-        return first.startswith(("history ", "definition "))
+        return first.startswith(("history ", "definition ", "quorum "))
 
 
 def claims(declarations: Sequence[Declaration]) -> tuple[Declaration, ...]:

@@ -53,7 +53,7 @@ if TYPE_CHECKING:
     from accordant.inference.find import Found
 
 _ONE = (
-    r"(#[^\r\n]*\n)?((invariant|fact) {name}:|(history|definition) {name}[(:])"
+    r"(#[^\r\n]*\n)?((invariant|fact) {name}:|(history|definition) {name}[(:]|quorum {name} of )"
     r"[^\r\n]*\n( [^\r\n]*\n)*"
 )
 """One declaration, and nothing else."""
