@@ -1,9 +1,4 @@
-"""Houdini on demand: the candidates that the spec's claims depend on, proved for all sizes.
-
-Each obligation of a claim is proved from the candidates that are left. Those in the unsat core
-become claims too. A claim with an obligation that fails is dropped, and the proofs that used it are
-made again. The result is that of plain Houdini, but unused candidates cost no proof.
-"""
+"""Selecting candidates about integers, lists and clocks: which hypotheses to try, and how."""
 
 from __future__ import annotations
 
@@ -17,9 +12,9 @@ from msgspec import structs
 from accordant.deadline import Deadline
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.candidate import PLAIN, Candidate
-from accordant.inference.search.argument import price
 from accordant.inference.search.cti import Claim
 from accordant.inference.search.ledger import Ledger
+from accordant.inference.selection import Selection
 from accordant.model.operations import length
 from accordant.model.sorts import ListSort
 from accordant.model.system import Assertion, Model, Property
@@ -54,7 +49,7 @@ _PROVER_SECONDS = 10.0
 """The most seconds for one obligation that goes to the prover's own strategies."""
 
 
-class Houdini(Ledger):
+class Houdini(Ledger, Selection[Claim, Task]):
     """Proves the `wanted` claims of a model. `dropped` has the task at which each one failed."""
 
     def __init__(self, model: Model, deadline: Deadline) -> None:
@@ -108,30 +103,7 @@ class Houdini(Ledger):
         self._candidates, self.dropped = candidates, dict.fromkeys(self.false)
         self._guarded = {c.lemma for c in candidates if c.level > PLAIN and self._has_contents(c)}
         self._refill()
-        while (found := self._next()) is not None:
-            claim, task, needed = found
-            log(f"{len(needed)} invariants needed, {len(self.dropped)} dropped")
-            if not self._discharge(claim, task, needed):
-                self.dropped[claim] = task
-                self._refill()
-
-    def proved(self) -> dict[Claim, list[Claim]]:
-        """Return the needed claims that are proved from each other, with those that each uses."""
-        needed = self._needed()
-        found = {c: self._used(c) for c in needed if all(map(self._is_done, self._tasks_of(c)))}
-        while lacking := [c for c, used in found.items() if not found.keys() >= {*used}]:
-            del found[lacking[0]]
-        return found
-
-    def minimize(self) -> None:
-        """Do without each lemma, longest first, if the others suffice. Raises `OutOfTime`."""
-        for lemma in sorted(self.proved(), key=price, reverse=True):
-            needed = [*self.proved()]
-            if not isinstance(lemma, Lemma) or lemma not in needed:
-                continue
-            others = [claim for claim in needed if claim != lemma]
-            tasks = [t for c in others for t in self._tasks[c] if lemma in self._cores[t.digest]]
-            all(self._prove_again(task, others) for task in tasks)
+        self.select(log)
 
     # --- what is open -------------------------------------------------------------------------
 
@@ -157,37 +129,22 @@ class Houdini(Ledger):
         name = claim.name if isinstance(claim, Property) else ""
         return (replace(task, digest=task.digest + name) for task in super()._obligations(claim))
 
-    def _is_done(self, task: Task) -> bool:
-        core = self._cores.get(task.digest)
-        return core is not None and self.dropped.keys().isdisjoint(core)
+    def _roots(self) -> Iterable[Claim]:
+        return self.wanted
 
-    def _used(self, claim: Claim) -> list[Claim]:
-        done = filter(self._is_done, self._tasks_of(claim))
-        return [*dict.fromkeys(other for task in done for other in self._cores[task.digest])]
+    def _core(self, task: Task) -> Sequence[Claim] | None:
+        return self._cores.get(task.digest)
 
-    def _needed(self) -> list[Claim]:
-        """Return the wanted claims that are left, then those that their proofs use, and so on."""
-        order = [claim for claim in self.wanted if claim not in self.dropped]
-        reached = {*order}
-        for claim in order:
-            more = [other for other in self._used(claim) if other not in reached]
-            order += more
-            reached.update(more)
-        return order
+    def _price(self, claim: Claim) -> tuple[int, ...] | None:
+        return (claim.price,) if isinstance(claim, Lemma) else None
 
-    def _next(self) -> tuple[Claim, Task, list[Claim]] | None:
-        """Return an open obligation, of the latest claim: if that fails, least work is lost."""
-        needed = self._needed()
-        for claim in reversed(needed):
-            for task in self._tasks_of(claim):
-                if not self._is_done(task):
-                    return claim, task, needed
-        return None
+    def _give_up(self, claim: Claim, task: Task) -> None:
+        self.dropped[claim] = task
+        self._refill()
 
     # --- one obligation -----------------------------------------------------------------------
 
     def _discharge(self, claim: Claim, task: Task, needed: Sequence[Claim]) -> bool:
-        """Prove an obligation, with few claims besides the `needed` ones."""
         if not task.inductive:
             return self._prove(task, (), self._thorough)
         hinted = self._assumable((claim, *self.supports.get(claim, ())))
@@ -236,7 +193,6 @@ class Houdini(Ledger):
         self._axioms[task.digest] = self._axioms[goal.digest]
 
     def _prove_again(self, task: Task, given: Sequence[Claim]) -> bool:
-        """Prove an obligation from other claims, in the way that has worked before."""
         goal = self._derived.get(task.digest)
         if goal is None:
             return self._prove(task, given, [self._strategies[task.digest]])
@@ -285,14 +241,6 @@ class Houdini(Ledger):
     def _is_near(self, claim: Claim, task: Task) -> bool:
         """Whether a task mentions every history that a claim does."""
         return not any(s.is_history for s in self._hypothesis(claim).symbols - task.symbols)
-
-    def _shrink(self, task: Task, needed: Sequence[Claim]) -> None:
-        """Take from a core the new claims that it can do without, longest first."""
-        new = [claim for claim in self._cores[task.digest] if claim not in needed]
-        for claim in sorted(new, key=price, reverse=True) if len(new) > 1 else ():
-            core = self._cores[task.digest]
-            if claim in core:
-                self._prove_again(task, [c for c in (*needed, *core) if c != claim])
 
     def _hypothesis(self, claim: Claim) -> Hypothesis:
         assert not isinstance(claim, Assertion)

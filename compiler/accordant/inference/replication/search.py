@@ -1,14 +1,13 @@
-"""Houdini on demand over the schema of lemmas for replicated logs.
+"""Selecting lemmas from the schema for replicated logs.
 
-Each obligation of a claim is proved from the claims so far, or else from all candidates. Those in
-the unsat core become claims. A candidate whose obligation fails is dropped, its weaker variants
-take its place, and the proofs that used it are made again.
+An obligation is proved from the claims so far, or else from all candidates. Where a candidate is
+dropped, its weaker variants take its place.
 """
 
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TypeAlias
@@ -25,6 +24,7 @@ from accordant.inference.replication.records import Records
 from accordant.inference.replication.schema import COMMITMENT, MATCHING
 from accordant.inference.replication.shape import epochs, logs, shape_of, situation
 from accordant.inference.replication.walks import Executions
+from accordant.inference.selection import Selection
 from accordant.model.forms import members, uniqueness
 from accordant.model.history import invariant_name
 from accordant.model.system import Model
@@ -55,7 +55,6 @@ class _Wanted:
     name: str
     formula: Term | None
     questions: list[Question] = field(default_factory=list)
-    dropped: bool = False
     layer: int = COMMITMENT
 
 
@@ -103,7 +102,7 @@ def prove_log(
     return None
 
 
-class _Search:
+class _Search(Selection[_Claim, Question]):
     def __init__(
         self,
         notions: Notions,
@@ -131,32 +130,28 @@ class _Search:
                 assumed = tuple(earlier.formula for earlier in action.assertions[:place])
                 question = Question(action, (), assertion.formula, assumed)
                 self._wanted.append(_Wanted(assertion.name, None, [question]))
+        self.dropped: set[_Claim] = {one for one in pool if one.dropped}
         self._tested: set[Candidate] = set()
         self._hoped = [one for one in pool if one.is_core and self._is_plausible(one)]
         """These are proved in any case. They bring in the election, which all else needs."""
         self._questions: dict[_Claim, list[Question]] = {}
         self._cores: dict[Question, list[_Claim]] = {}
         self._tactics: dict[Question, Tactic] = {}
-        self._used: dict[Question, set[str]] = {}
+        self._labels: dict[Question, set[str]] = {}
         self._chance = random.Random(0)
 
     def run(self) -> Proof:
         """Prove what can be proved until the deadline."""
         with suppress(OutOfTime):
-            while (found := self._next()) is not None:
-                claim, question = found
-                dropped = sum(one.dropped for one in self._pool)
-                self._log(f"{len(self._needed())} invariants needed, {dropped} dropped")
-                if not self._discharge(claim, question):
-                    self._give_up(claim, question)
+            self.select(self._log)
             self._hoped.clear()
-            self._minimize()
+            self.minimize()
         self._hoped.clear()
         return self._proof()
 
     # --- what is open -------------------------------------------------------------------------
 
-    def _questions_of(self, claim: _Claim) -> list[Question]:
+    def _tasks_of(self, claim: _Claim) -> list[Question]:
         """Return the obligations of a claim. A property is first derived from lemmas."""
         if claim not in self._questions:
             if isinstance(claim, Candidate):
@@ -178,44 +173,31 @@ class _Search:
         if isinstance(claim, _Wanted) and claim.formula is not None and _is_derivation(question):
             self._questions[claim] = [*self._steps(claim.formula)]
         else:
-            claim.dropped = True
+            self._drop(claim)
 
-    def _is_done(self, question: Question) -> bool:
-        return question in self._cores and not any(c.dropped for c in self._cores[question])
+    def _drop(self, claim: _Claim) -> None:
+        self.dropped.add(claim)
+        if isinstance(claim, Candidate):
+            claim.dropped = True  # which wakes its weaker variants
 
-    def _uses(self, claim: _Claim) -> list[_Claim]:
-        done = filter(self._is_done, self._questions_of(claim))
-        return [other for question in done for other in self._cores[question]]
+    def _roots(self) -> Iterable[_Claim]:
+        return (*self._wanted, *self._hoped)
 
-    def _needed(self) -> list[_Claim]:
-        """Return the wanted claims that are left, then those that their proofs use, and so on."""
-        roots: list[_Claim] = [*self._wanted, *self._hoped]
-        order = [claim for claim in roots if not claim.dropped]
-        reached = {*order}
-        for claim in order:
-            for other in self._uses(claim):
-                if other not in reached:
-                    order.append(other)
-                    reached.add(other)
-        return order
+    def _core(self, task: Question) -> Sequence[_Claim] | None:
+        return self._cores.get(task)
 
-    def _next(self) -> tuple[_Claim, Question] | None:
-        """Return an open obligation of the first layer, and in it of the latest claim.
+    def _price(self, claim: _Claim) -> tuple[int, ...] | None:
+        return claim.price if isinstance(claim, Candidate) else None
 
-        If that fails, least work is lost. And later layers find what they need among the claims.
-        """
-        for claim in sorted(self._needed(), key=lambda claim: -claim.layer)[::-1]:
-            for question in self._questions_of(claim):
-                if not self._is_done(question):
-                    return claim, question
-        return None
+    def _in_turn(self, needed: Sequence[_Claim]) -> Iterable[_Claim]:
+        """Begin with the first layer, so that later ones find what they need among the claims."""
+        return sorted(super()._in_turn(needed), key=lambda claim: claim.layer)
 
     # --- one obligation -----------------------------------------------------------------------
 
-    def _discharge(self, claim: _Claim, question: Question) -> bool:
+    def _discharge(self, claim: _Claim, question: Question, needed: Sequence[_Claim]) -> bool:
         if question.action is None and question.updates:
             return any(self._prove(question, (), Tactic(_QUICK, reach)) for reach in Reach)
-        needed = self._needed()
         if _is_derivation(question):
             needed = [other for other in needed if isinstance(other, Candidate)]
         while True:
@@ -285,21 +267,16 @@ class _Search:
             self._tested.add(lemma)
             try:
                 self._printer.body(lemma.written, {})
-                lemma.dropped = not all(
-                    map(machine(self._model).compile(lemma.formula), self._states)
-                )
+                holds = all(map(machine(self._model).compile(lemma.formula), self._states))
             except Unsayable:
-                lemma.dropped = True
+                holds = False
+            if not holds:
+                self._drop(lemma)
         return not lemma.dropped
 
-    def _shrink(self, question: Question, needed: Sequence[_Claim]) -> None:
-        """Take from a core the new lemmas that it can do without, the costliest first."""
-        new = [c for c in self._cores[question] if isinstance(c, Candidate) and c not in needed]
-        for lemma in sorted(new, key=lambda c: c.price, reverse=True) if len(new) > 1 else ():
-            if lemma in (core := self._cores[question]):
-                self._prove_again(question, [c for c in (*needed, *core) if c != lemma])
-
     def _prove_again(self, question: Question, given: Sequence[_Claim]) -> bool:
+        if _is_derivation(question):
+            given = [claim for claim in given if isinstance(claim, Candidate)]
         tactic = self._tactics[question]
         proved = self._prove(question, given, tactic)
         self._tactics[question] = tactic
@@ -316,7 +293,7 @@ class _Search:
             self._deadline.check()
             return False
         self._cores[question] = [claim for label, claim in claims.items() if label in core]
-        self._used[question] = {label.removeprefix("axiom ") for label in core}
+        self._labels[question] = {label.removeprefix("axiom ") for label in core}
         self._tactics[question] = tactic._replace(
             budget=max(_QUICK, 2 * self._prover.steps, tactic.split * tactic.budget)
         )
@@ -324,25 +301,8 @@ class _Search:
 
     # --- the result ---------------------------------------------------------------------------
 
-    def _minimize(self) -> None:
-        """Do without each lemma, the costliest first, if the others suffice."""
-        lemmas = [claim for claim in self._needed() if isinstance(claim, Candidate)]
-        for lemma in sorted(lemmas, key=lambda c: c.price, reverse=True):
-            needed = self._needed()
-            others = [claim for claim in needed if claim != lemma]
-            only_lemmas = [claim for claim in others if isinstance(claim, Candidate)]
-            users = [q for c in others for q in self._questions[c] if lemma in self._cores[q]]
-            for question in users:
-                if not self._prove_again(
-                    question, only_lemmas if _is_derivation(question) else others
-                ):
-                    break
-
     def _proof(self) -> Proof:
-        needed = self._needed()
-        found = {c: self._uses(c) for c in needed if all(map(self._is_done, self._questions_of(c)))}
-        while lacking := [c for c, used in found.items() if not found.keys() >= {*used}]:
-            del found[lacking[0]]
+        found = self.proved()
         lemmas = [claim for claim in found if isinstance(claim, Candidate)]
         uses = (
             (lemma, claim if isinstance(claim, Candidate) else claim.name, question.action.name)
@@ -355,7 +315,7 @@ class _Search:
             tuple(self._printer.declarations(lemmas, [*uses])),
             tuple(claim.name for claim in self._wanted if claim in found),
             tuple(claim.name for claim in self._wanted if claim not in found),
-            frozenset(name for c in found for q in self._questions[c] for name in self._used[q]),
+            frozenset(name for c in found for q in self._questions[c] for name in self._labels[q]),
         )
 
 

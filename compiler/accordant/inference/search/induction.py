@@ -20,6 +20,7 @@ from accordant.finite.structure import Structure, Value
 from accordant.inference.lemma import Lemma
 from accordant.inference.search.cti import Break, Claim, Core
 from accordant.inference.search.ledger import Ledger
+from accordant.inference.selection import self_supporting
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Apply, Or, Quantified, Term, Var, children, symbols_of
 from accordant.prove.blocking import FrugalChase, TightChase
@@ -150,9 +151,7 @@ class Proofs(Ledger):
                     found.pop(claim, None)
                 else:
                     found[claim] = needed
-        while lacking := [c for c, needs in found.items() if not {*needs} <= found.keys()]:
-            del found[lacking[0]]
-        return found
+        return self_supporting(found)
 
     def _quickly(self, task: Task, ranks: Mapping[Claim, int]) -> bool:
         """Try a task with the claims that it probably needs, and the axioms of their symbols."""
