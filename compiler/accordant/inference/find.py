@@ -10,7 +10,7 @@ with it like any other.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -35,6 +35,8 @@ from accordant.inference.logs.shape import find_log
 from accordant.inference.numeric.houdini import Houdini
 from accordant.inference.numeric.search import NumericSearch
 from accordant.inference.printing.declare import declarations
+from accordant.inference.printing.formulas import Phrases, Unsayable
+from accordant.inference.printing.histories import history_declaration
 from accordant.inference.quorum_facts import missing_facts
 from accordant.inference.replication.search import prove_log
 from accordant.inference.sampling import sizes
@@ -46,6 +48,7 @@ from accordant.inference.search.ledger import Ledger
 from accordant.inference.search.loop import FEWER_SECONDS, Search, Stuck
 from accordant.inference.search.sparse import SparseTransition, narrowed
 from accordant.inference.search.transition import Transition
+from accordant.inference.simplify import Simplified, simplifications
 from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
 from accordant.modelcheck.scope import Scope
@@ -58,6 +61,12 @@ _AGAIN = 2
 
 _INAPT = 24
 """What a word costs more that does not behave as it is meant to."""
+
+_SIMPLIFIED = 2 / 3
+"""The share of the time that simplified models may take before the original is tried."""
+
+_HEAD = 1 / 5
+"""The share of the time for which the original goes before a simplified model that waits."""
 
 _NEARLY = 4
 """The most lemmas in `Found.nearly`."""
@@ -113,31 +122,70 @@ def find(
     progress: Callable[[str], None] = lambda text: None,
 ) -> Found:
     """Return invariants that the safety properties and assertions of a model need."""
-    scope = sizes.first(model)
-    if scope is None:
+    if sizes.first(model) is None:
         return Found((), False, "the spec allows no small number of nodes", exhausted=True)
     chosen = options or Options()
     chosen = replace(chosen, seconds=min(chosen.seconds, time_left()))
     try:
-        return limited(
-            chosen.seconds, lambda: _find(model.without_instances, scope, chosen, progress)
-        )
+        return limited(chosen.seconds, lambda: _find(model.without_instances, chosen, progress))
     except OutOfTime:
         return Found((), False, "time ran out")
 
 
-def _find(model: Model, scope: Scope, options: Options, progress: Callable[[str], None]) -> Found:
-    """Run the searches that suit a model."""
+def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Found:
+    """Search in the promising simplifications of a model, in the model, and in the other ones."""
+    deadline, simpler = Deadline(options.seconds), [*simplifications(model)]
+    share, exhausted = deadline.within(options.seconds * _SIMPLIFIED), True
+
+    def attempt(simple: Simplified, seconds: float) -> Found:
+        scope, own = sizes.first(simple.model), replace(options, seconds=seconds, name="")
+        with suppress(Unsayable, OutOfTime):
+            if scope is not None and seconds > 0:
+                progress("trying a simplified model")
+                found = _search(simple.model, scope, own, progress, simple)
+                return replace(found, invariants=(*simple.quorums, *found.invariants))
+        return Found((), False)
+
+    def original(seconds: float) -> Found:
+        scope = sizes.first(model)
+        assert scope is not None
+        return _search(model, scope, replace(options, seconds=seconds), progress)
+
+    own: Found | None = None
+    for simple in sorted((one for one in simpler if one.is_promising), key=lambda one: one.waits):
+        if simple.waits and own is None and (own := original(options.seconds * _HEAD)).complete:
+            return own
+        if (found := attempt(simple, share.remaining)).complete:
+            return found
+        exhausted &= found.exhausted
+    if own is None or not own.exhausted:
+        own = original(deadline.remaining)
+    for simple in (simple for simple in simpler if own.exhausted and not simple.is_promising):
+        if (found := attempt(simple, deadline.remaining - _LAST_SECONDS)).complete:
+            return found
+        exhausted &= found.exhausted
+    return replace(own, exhausted=exhausted and own.exhausted)
+
+
+def _search(
+    model: Model,
+    scope: Scope,
+    options: Options,
+    progress: Callable[[str], None],
+    simple: Simplified | None = None,
+) -> Found:
+    """Run the searches that suit a model, which may be the `simple` one of another."""
     if has_computed_values(model):
-        return _NumericFinding(model, scope, options, progress).result()
+        return _NumericFinding(model, scope, options, progress, simple).result()
     if not sends_tagged_sets(model):
-        return _Finding(model, scope, options, progress).result()
+        return _Finding(model, scope, options, progress, simple).result()
     deadline = Deadline(options.seconds)
-    first = _Finding(model, scope, replace(options, seconds=options.seconds / 3), progress).result()
+    third = replace(options, seconds=options.seconds / 3)
+    first = _Finding(model, scope, third, progress, simple).result()
     if first.complete:
         return first
     rest = replace(options, seconds=deadline.remaining)
-    second = _NumericFinding(model, scope, rest, progress).result()
+    second = _NumericFinding(model, scope, rest, progress, simple).result()
     best = second if second.complete or len(second.proved) > len(first.proved) else first
     return replace(best, exhausted=first.exhausted and second.exhausted)
 
@@ -147,14 +195,30 @@ def _last(seconds: float) -> Deadline:
     return Deadline(min(seconds, time_left() + GRACE / 4))
 
 
+class _Solved(Exception):
+    """A search has found a proof during the turn that another gave it."""
+
+    def __init__(self, found: Found) -> None:
+        super().__init__()
+        self.found = found
+
+
 class _Problem:
     """A model with the quorum facts that hold of it, and the time for a search."""
 
     def __init__(
-        self, model: Model, scope: Scope, options: Options, progress: Callable[[str], None]
+        self,
+        model: Model,
+        scope: Scope,
+        options: Options,
+        progress: Callable[[str], None],
+        simple: Simplified | None = None,
     ) -> None:
-        self.scope, self.options, self.progress = scope, options, progress
+        self.scope, self.options, self.progress, self.simple = scope, options, progress, simple
+        self.words: tuple[Word, ...] = ()
+        self.search: Search | None = None
         self.deadline = Deadline(options.seconds - min(_LAST_SECONDS, options.seconds / 10))
+        self._seconds = self.deadline.remaining
         self.schema: Schema | None = None
         self.facts = missing_facts(model, options.cache)
         results = [*prove_facts(model, options.cache)] if model.facts else []
@@ -179,6 +243,8 @@ class _Problem:
             found.declaration for found in self.facts if found.fact.name in proofs.axioms(needs)
         ]
         lemmas = [claim for claim in needs if isinstance(claim, Lemma)]
+        if self.simple is not None:
+            return (*facts, *self._carried(self.simple, lemmas, supports))
         if self.schema is None:
             return (*facts, *declarations(self.model, lemmas, self.taken, uses, supports))
         histories = self.schema.histories
@@ -187,6 +253,35 @@ class _Problem:
             histories.model, lemmas, self.taken, uses, supports, [*used], self.schema.implied
         )
         return (*facts, *own)
+
+    def _carried(
+        self,
+        simple: Simplified,
+        lemmas: Sequence[Lemma],
+        supports: Mapping[Lemma, Sequence[tuple[Lemma | str, str]]],
+    ) -> tuple[Declaration, ...]:
+        """Return lemmas of a simplified model in the words of the spec. Raises `Unsayable`."""
+        model, implied, said, used = simple.original, {}, [], []
+        if self.schema is not None:
+            histories, implied = self.schema.histories, self.schema.implied
+            used = histories.needed({s for lemma in lemmas for s in symbols_of(lemma.formula)})
+            model, bodies = simple.with_histories((s, *histories.bodies[s]) for s in used)
+            for symbol in used:
+                own = symbol.name, *bodies[symbol.name], histories.comments[symbol]
+                said.append(history_declaration(Phrases(model), *own))
+        back = {lemma: simple.lemma(lemma) for lemma in lemmas}
+        simple.check(model, (back[lemma] for lemma in lemmas if lemma not in implied))
+        users = {
+            back[lemma]: [(back[c] if isinstance(c, Lemma) else c, action) for c, action in uses]
+            for lemma, uses in supports.items()
+        }
+        first = {lemma: uses[0] for lemma, uses in users.items()}
+        implied = {back[lemma]: name for lemma, name in implied.items() if lemma in back}
+        every = [*dict.fromkeys(back.values())]
+        found = declarations(model, every, self.taken, first, users, said, implied)
+        # The bounds stay apart and have no hints, so that every proof may use them.
+        taken = self.taken.union(declaration.name for declaration in found)
+        return (*found, *declarations(model, simple.bounds(used), taken))
 
     def _nearly(
         self, lemmas: Iterable[Claim], said: Collection[Declaration]
@@ -202,17 +297,12 @@ class _Problem:
 
 
 class _Finding(_Problem):
-    def __init__(
-        self, model: Model, scope: Scope, options: Options, progress: Callable[[str], None]
-    ) -> None:
-        super().__init__(model, scope, options, progress)
-        self.words: tuple[Word, ...] = ()
-        self.search: Search | None = None
-
     def result(self) -> Found:
         try:
             found = self._result()
             return replace(found, exhausted=not found.complete)
+        except _Solved as solved:
+            return solved.found
         except OutOfTime:
             self._remember()
             return self._partial(
@@ -255,6 +345,8 @@ class _Finding(_Problem):
         hopeful = self._is_safe(evidence)
         if hopeful:
             search, left = self._search(small, evidence), _AGAIN
+            if bounded:
+                search.on_turn = partial(self._turn, free)
             for seed in count(self.options.seed + 1):
                 stuck = search.run()
                 if stuck is None:
@@ -266,6 +358,8 @@ class _Finding(_Problem):
             evidence.forget_supposed()
             if bounded and (found := self._bounded(free)) is not None:
                 return found
+        if self.simple is not None and not (hopeful and self.model.quorums):
+            return Found((), False)  # only of the original is a failure explained
         if self.model.quorums:
             evidence = self._evidence(self.scope)
             if not hopeful and self._is_safe(evidence):
@@ -283,7 +377,8 @@ class _Finding(_Problem):
     def _bounded(self, free: Scope) -> Found | None:
         """Search in the bounded language, and the schema for a log; None if they have no proof."""
         plain, log = self.model, find_log(self.model)
-        histories = None if log is None else Histories(plain, log)
+        finite = self.simple is not None and self.simple.counters is not None
+        histories = None if log is None else Histories(plain, log, finite=finite)
         if log is None or histories is None or not histories.can_be_declared:
             evidence = self._evidence(free)
         else:
@@ -300,6 +395,17 @@ class _Finding(_Problem):
                     return self._complete(search)
         self.model = plain
         return None
+
+    def _turn(self, free: Scope) -> None:
+        """Give `_bounded` half as long as all has taken so far. Raises `_Solved` if it succeeds."""
+        kept = self.deadline, self.model, self.schema, self.search, self.words
+        seconds = (self._seconds - self.deadline.remaining) / 2
+        self.deadline, self.words, found = self.deadline.within(seconds), (), None
+        with suppress(OutOfTime):
+            found = self._bounded(free)
+        self.deadline, self.model, self.schema, self.search, self.words = kept
+        if found is not None:
+            raise _Solved(found)
 
     def _apt(self, words: tuple[Word, ...], scope: Scope) -> tuple[Word, ...]:
         """Make those words dear which say "it can still happen", and may be so anew."""
@@ -362,7 +468,7 @@ class _Finding(_Problem):
 
     def _partial(self, reason: str, stuck: Stuck | None = None) -> Found:
         """Return what holds by itself of what was found, and a step that this leaves open."""
-        if self.search is None:
+        if self.search is None or self.simple is not None:
             return Found((), False, reason)
         model = self.search.steps.model
         actions = tuple(structs.replace(action, assertions=()) for action in model.actions)
@@ -417,8 +523,10 @@ class _NumericFinding(_Problem):
         search = NumericSearch(
             self.model, self.scope, self.options.seed, self.deadline, self.progress, self._argument
         )
-        reason = search.run()
+        reason = search.run(whole=self.simple is not None)
         exhausted, nearly = self.deadline.remaining > 0, search.houdini.nearly()
+        if reason and self.simple is not None:
+            return Found((), False, exhausted=exhausted)
         proved = search.proved(_last(_LAST_SECONDS))
         said = self._said(search.houdini, proved)
         if not reason:

@@ -16,6 +16,7 @@ from accordant.model.term import (
     conjunction,
     equal,
     exists,
+    forall,
     negation,
 )
 
@@ -126,7 +127,12 @@ def _completeness(f: Formulas) -> Iterator[Family]:
     yield Family((held, equal(t, now)), f.has_own(s, t, i))
     possible, certified = f.possible(t, i), f.certified(t, i)
     yield Family((held, possible), f.has_own(s, t, i))
-    yield Family((f.reached(u), f.less(t, u), possible), some(f.had(u, i, any_), any_))
+    created = (f.had(t, i, log.entry("e", t)),) * f.histories.finite
+    yield Family((f.reached(u), f.less(t, u), *created, possible), some(f.had(u, i, any_), any_))
+    if f.histories.finite:  # so what an earlier leader creates from now on cannot be committed
+        q = Var("q", log.quorum.sort)
+        there = conjunction((Apply(log.quorum.member, (s, q)), f.at_most(u, now)))
+        yield Family((f.reached(u),), forall((q,), exists((s,), there)))
     yield Family((certified,), possible)
     yield Family((certified,), some(f.had(t, i, any_), any_), (f.positive(t),))
     for symbol, (formals, body) in f.histories.monotone.items():
@@ -139,8 +145,12 @@ def _commits(f: Formulas) -> Iterator[Family]:
         return
     (_, t, i, _), u = _variables(f), Var("u", f.epochs)
     one = f.log.entry("e")
-    committed = f.committed(t, i, one)
+    committed = Apply(f.histories.committed, (t, i, *one))
     yield Family((committed,), f.covered(t, i, one))
+    if f.histories.finite:
+        yield Family((committed,), f.reached(t))
+        yield Family((committed, f.at_most(t, u), f.reached(u)), f.had(u, i, one))
+        return
     yield Family((committed, f.at_most(t, u)), f.committed(u, i, one))
     yield Family((committed,), exists((u,), conjunction((f.committed(u, i, one), f.reached(u)))))
     yield Family((committed, f.reached(t)), f.had(t, i, one))

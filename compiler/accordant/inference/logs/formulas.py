@@ -105,6 +105,9 @@ class Formulas:
         if (symbol := self.histories.committed) is None:
             return self.covered(by, index, entry)
         ever = Var("ever", self.epochs)
+        if self.histories.finite and by is not None:
+            row = Apply(symbol, (ever, index, *entry))
+            return exists((ever,), conjunction((row, self.at_most(ever, by))))
         return exists((ever,) * (by is None), Apply(symbol, (by or ever, index, *entry)))
 
     def covered(self, by: Term | None, index: Term, entry: Sequence[Term]) -> Term:

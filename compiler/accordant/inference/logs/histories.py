@@ -38,13 +38,15 @@ class Histories:
     """The `model` with the history relations of a log; `bodies` are their formals and formulas.
 
     The model lacks the invariants that each body implies its history, which `basics` has as lemmas.
-    `monotone`: those that are equal to their bodies.
+    `monotone`: those that are equal to their bodies. `finite`: each has finitely many rows, as it
+    must if epochs and indexes stand for integers.
     """
 
-    def __init__(self, model: Model, log: Log) -> None:
+    def __init__(self, model: Model, log: Log, *, finite: bool = False) -> None:
+        self.finite = finite
         self.model, self._taken = model, {*spec_words(model)}
         self.bodies: dict[Symbol, tuple[tuple[Var, ...], Term]] = {}
-        self._comments: dict[Symbol, str] = {}
+        self.comments: dict[Symbol, str] = {}
         self._of_logs(log)
         recorded = {*self.bodies}
         self._of_quorums(log)
@@ -92,17 +94,20 @@ class Histories:
         if log.commit is not None:
             now, zero = Apply(log.epoch, (node,)), zero_of(self.model, index.sort)
             parts = (
-                log.is_leader(node, now),
-                negation(Apply(self.model.orders[epoch.sort], (epoch, now))),
+                leads if self.finite else log.is_leader(node, now),
+                TRUE
+                if self.finite
+                else negation(Apply(self.model.orders[epoch.sort], (epoch, now))),
                 log.within(index, Apply(log.commit, (node,))),
                 TRUE if log.exclusive else negation(equal(index, zero)),
                 log.has(node, index, entry),
             )
             self.committed = self._add(
-                "committed_by",
+                "committed_in" if self.finite else "committed_by",
                 (epoch, index, *entry),
                 exists((node,), conjunction(parts)),
-                "The leader of this epoch or of an earlier one has committed the entry.",
+                f"The leader of this epoch{' or of an earlier one' * (not self.finite)} has "
+                "committed the entry.",
             )
 
     def _of_quorums(self, log: Log) -> None:
@@ -113,16 +118,20 @@ class Histories:
             Apply(quorum.member, (node, several)),
             Apply(less, (epoch, Apply(log.epoch, (node,)))),
         )
+        own = log.entry("e", epoch)
+        created = exists(_free(own, epoch), Apply(self.had, (epoch, index, *own)))
+        known = created if self.finite else TRUE
+        lost = forall((several,), exists((node,), conjunction((*gone, negation(held)))))
         self.certified = self._add(
             "quorum_held",
             (epoch, index),
-            some_quorum(quorum, node, held),
+            conjunction((known, some_quorum(quorum, node, held))),
             "A quorum has held the epoch's entry at the index.",
         )
         self.lost = self._add(
             "cannot_commit",
             (epoch, index),
-            forall((several,), exists((node,), conjunction((*gone, negation(held))))),
+            conjunction((known, lost)),
             "Too many nodes have left the epoch without holding its entry at the index.",
         )
 
@@ -131,7 +140,7 @@ class Histories:
         name, formals = next(name for name in names if name not in self._taken), _free(row)
         self.model, symbol = with_history(self.model, name, formals, body)
         self._taken.add(name)
-        self.bodies[symbol], self._comments[symbol] = (formals, body), comment
+        self.bodies[symbol], self.comments[symbol] = (formals, body), comment
         return symbol
 
     @property
@@ -142,14 +151,19 @@ class Histories:
         except Unsayable:
             return False
 
-    def declarations(self, used: Collection[Symbol]) -> Iterator[Declaration]:
-        """Yield the declarations of some of them, and of those that these depend on."""
-        needed, phrases = {*used}, Phrases(self.model)
+    def needed(self, used: Collection[Symbol]) -> list[Symbol]:
+        """Return those that are `used`, and those that these depend on."""
+        needed = {*used}
         for symbol, (_, body) in reversed(self.bodies.items()):
             needed.update(symbols_of(body) if symbol in needed else ())
-        for symbol in (symbol for symbol in self.bodies if symbol in needed):
+        return [symbol for symbol in self.bodies if symbol in needed]
+
+    def declarations(self, used: Collection[Symbol]) -> Iterator[Declaration]:
+        """Yield the declarations of some of them, and of those that these depend on."""
+        phrases = Phrases(self.model)
+        for symbol in self.needed(used):
             formals, body = self.bodies[symbol]
-            yield history_declaration(phrases, symbol.name, formals, body, self._comments[symbol])
+            yield history_declaration(phrases, symbol.name, formals, body, self.comments[symbol])
 
 
 def _variables(log: Log) -> tuple[Var, Var, Var]:

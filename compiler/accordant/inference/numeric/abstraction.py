@@ -7,13 +7,16 @@ free choice of the step. This is a heuristic: lemmas are translated back, and pr
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import cached_property
 from itertools import islice
 from typing import Any, TypeVar, assert_never
 
 from msgspec import Struct, structs
 
-from accordant.inference.atoms.atom import Word
+from accordant.finite.integers import inputs
+from accordant.inference.atoms.atom import Word, in_turn
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.classes import (
     RESULT,
@@ -23,6 +26,8 @@ from accordant.inference.numeric.classes import (
     is_place,
     offset,
 )
+from accordant.inference.printing.values import Unsayable
+from accordant.inference.shapes import argument_shapes, cases_of
 from accordant.model.forms import Names, lift_conditionals, numbered, quantified, rebuild, rename
 from accordant.model.layout import (
     Flat,
@@ -62,6 +67,7 @@ from accordant.model.term import (
     AtMost,
     Element,
     Equal,
+    Implies,
     Ite,
     Number,
     Quantified,
@@ -79,6 +85,7 @@ from accordant.model.term import (
     exists,
     forall,
     free_variables,
+    implication,
     ite,
     negation,
     subterms,
@@ -91,15 +98,23 @@ _ERASED = Element("erased value", Sort("erased integer"))
 _Node = TypeVar("_Node")
 
 
-class _Inexact(Exception):
+class _Inexact(Unsayable):
     """A formula depends on arithmetic."""
 
 
 class Abstraction:
-    """Translates a model to one without integers, and lemmas about that back."""
+    """Translates a model to one without integers, and lemmas about that back.
 
-    def __init__(self, model: Model) -> None:
-        self._model, self.classes = model, Classes(model)
+    `whole`: the result is to prove the model's own claims, and not only to give hints.
+    """
+
+    def __init__(self, model: Model, *, whole: bool = False) -> None:
+        if whole:  # formals of one name would be in one class
+            apart = numbered("x")
+            initial = (_mapped(u, {v: apart(v) for v in u.formals}) for u in model.initial)
+            model = structs.replace(model, initial=tuple(initial))
+        self._model, self.classes = model, Classes(model, whole=whole)
+        self.is_whole = whole
         self.on_links = model.positions is not None
         self._sorts: dict[Hashable, Sort] = {}
         self.counters: dict[Sort, OrderedSort] = {}
@@ -187,6 +202,36 @@ class Abstraction:
             links=_mapped(model.links, self.symbols),
             clocks=None,
         )
+
+    @cached_property
+    def _claims(self) -> list[Property]:
+        """The properties that do not depend on arithmetic."""
+        found = []
+        for claim in self._model.properties:
+            with suppress(_Inexact):
+                formula = _Translation(self, claim.name).claim(claim.formula)
+                found.append(structs.replace(claim, formula=formula))
+        return found
+
+    @property
+    def keeps_claims(self) -> bool:
+        """Whether all claims are translated, and all counters hold only what steps have made."""
+        model, asserted = self._model, sum(len(action.assertions) for action in self._actions)
+        given = [self.sort((a.name, v)) for a in model.actions for v in inputs(a)]
+        given += (
+            x for s in self.symbols.values() if not s.mutable for x in (*s.arguments, s.result)
+        )
+        return (
+            len(self._claims) == len(model.properties)
+            and asserted == sum(len(action.assertions) for action in model.actions)
+            and self.counters.keys().isdisjoint(given)
+        )
+
+    def whole(self) -> Model:
+        """Return the model without integers, with its own claims."""
+        claims = tuple(self._claims)
+        asserted = {one.name for action in self._actions for one in action.assertions}
+        return structs.replace(self.model((), asserted), properties=claims)
 
     def _declaration(self, declaration: DeclaredSort) -> DeclaredSort:
         if not isinstance(declaration, SetSort):
@@ -295,6 +340,65 @@ class Abstraction:
                 part = Part(Word(row, below, 0), tuple(range(len(row))), True)
                 yield Lemma(symbol.arguments, (part,))
 
+    def back(self, formula: Term) -> Term:
+        """Return a formula over integers. Raises `Unsayable`."""
+        return self._back(formula, Names(v.name for v in subterms(formula) if isinstance(v, Var)))
+
+    def carried(self, lemma: Lemma) -> Lemma:
+        """Return a lemma over integers, with the bounds that its premises do not imply."""
+        premises = (x for x, part in zip(lemma.literals, lemma.parts, strict=True) if part.truth)
+        loose = {*self._unbounded(lemma.variables, conjunction(premises))}
+        bounds = self.bounded(lemma).parts[len(lemma.parts) :]
+        needed = (part for part in bounds if lemma.variables[part.row[0]] in loose)
+        found = self.concrete(Lemma(lemma.sorts, (*lemma.parts, *needed)))
+        if found is None:
+            raise Unsayable("an erased integer")
+        return found
+
+    def carried_relation(self, formals: Sequence[Var], body: Term) -> tuple[list[Var], Term]:
+        """Return the formals and the body of a relation over integers."""
+        own = [Var(v.name, self._concrete_sort(v.sort)) for v in formals]
+        bounds = [*self._bounds(formals, body)]
+        if isinstance(body, Quantified) and body.kind == "exists":  # the checker looks no further
+            return own, self.back(exists(body.variables, conjunction((*bounds, body.body))))
+        return own, self.back(conjunction((*bounds, body)))
+
+    def all_bounds(self, histories: Iterable[Symbol]) -> Iterator[Lemma]:
+        """Yield that no variable, and no column of a relation, is below its least value."""
+        yield from self.lower_bounds()
+        shapes = _row_shapes(self.whole())
+        for symbol in (*self.symbols.values(), *histories):
+            every = tuple(Var(f"x{i}", sort) for i, sort in enumerate(symbol.arguments))
+            rows = cases_of(shapes[symbol], every) if symbol in shapes else (every,)
+            for row in rows if symbol.mutable and symbol.result == BOOL else ():
+                own, atom = in_turn(every, Apply(symbol, tuple(row)))
+                formals = tuple(Var(f"x{i}", v.sort) for i, v in enumerate(own))
+                there = Part(Word(formals, atom, 0, "atom"), tuple(range(len(own))), True)
+                for number, sort in enumerate(v.sort for v in own):
+                    if sort in self.counters:
+                        x, order = Var("x0", sort), self.counters[sort]
+                        below = Apply(order.less, (x, Apply(order.zero, ())))
+                        bound = Part(Word((x,), below, 0, "conclusion"), (number,), True)
+                        yield Lemma(tuple(v.sort for v in own), (there, bound))
+
+    def _unbounded(self, variables: Iterable[Var], premise: Term) -> Iterator[Var]:
+        """Yield the counters among some variables that a premise does not take from the state."""
+        while isinstance(premise, Quantified) and premise.kind == "exists":
+            premise = premise.body
+        taken: set[Term] = set()
+        for part in conjuncts(premise):
+            atom = part.body if isinstance(part, Quantified) and part.kind == "exists" else part
+            if isinstance(atom, Apply) and atom.symbol.mutable:
+                taken.update(atom.arguments)
+            elif isinstance(atom, Equal) and Apply in (type(atom.left), type(atom.right)):
+                taken.update((atom.left, atom.right))
+        return (v for v in variables if v.sort in self.counters and v not in taken)
+
+    def _bounds(self, variables: Iterable[Var], premise: Term) -> Iterator[Term]:
+        for variable in self._unbounded(variables, premise):
+            order = self.counters[variable.sort]
+            yield negation(Apply(order.less, (variable, Apply(order.zero, ()))))
+
     def _word(self, word: Word) -> Word:
         names = Names(v.name for v in (*word.formals, *bound_variables(word.term)))
         formals = tuple(Var(v.name, self._concrete_sort(v.sort)) for v in word.formals)
@@ -309,6 +413,11 @@ class Abstraction:
                 return Var(name, self._concrete_sort(sort))
             case Quantified(kind=kind, variables=variables, body=body):
                 bound = (Var(v.name, self._concrete_sort(v.sort)) for v in variables)
+                if self.is_whole and kind == "exists":
+                    body = conjunction((*self._bounds(variables, body), body))
+                elif self.is_whole:
+                    premise = body.left if isinstance(body, Implies) else negation(body)
+                    body = implication(conjunction(self._bounds(variables, premise)), body)
                 return quantified(kind, bound, self._back(body, names))
             case Equal(left=left) if left.sort == _ERASED.sort:
                 return TRUE
@@ -319,6 +428,9 @@ class Abstraction:
                     raise _Inexact
                 if symbol in self._concrete:
                     return exists(hidden.values(), Apply(self._concrete[symbol], tuple(row)))
+                if symbol.mutable:  # a history that the search has added
+                    sorts = tuple(map(self._concrete_sort, symbol.arguments))
+                    return Apply(structs.replace(symbol, arguments=sorts), tuple(row))
                 if symbol.kind == "less":
                     return negation(at_most(row[1], row[0]))
                 if row:
@@ -337,6 +449,15 @@ class _Translation:
         self._parameters, self._targets = frozenset[Var](), frozenset[Var]()
         self._chosen: dict[Hashable, Var] = {}
         self._above: list[Term] = []
+        self._inner: dict[Var, Term] | None = None
+        """In an atom, the neighbours of values that depend on bound variables."""
+
+    def claim(self, formula: Term) -> Term:
+        """Translate a property. Raises `_Inexact`."""
+        found = self._formula(lift_conditionals(formula))
+        if self._chosen or any(part.sort == _ERASED.sort for part in subterms(found)):
+            raise _Inexact
+        return found
 
     def closed(self, formula: Term) -> Term:
         """Translate a closed formula; its variables get the sorts of the columns they stand in."""
@@ -394,7 +515,7 @@ class _Translation:
             (*parameters.values(), *self._chosen.values()),
             conjunction((*kept.values(), *loose, *self._above)),
             updates,
-            tuple(self._assertions(action)) if self._whole.on_links else (),
+            tuple(self._assertions(action)) if self._whole.on_links or self._whole.is_whole else (),
             action.span,
             assumption=among(action.assumption),
             sets=among(action.sets),
@@ -467,6 +588,10 @@ class _Translation:
         base, constant = offset(term) or (term, 0)
         if base is None and (constant <= self._whole.least[sort] + 1 or self._owner == ""):
             return self._whole.literal(constant, sort)
+        if base is not None and abs(constant) == 1 and self._whole.is_whole:
+            return self._neighbour(term, self._value(base, sort), constant)
+        if base is not None and constant == 0 and self._whole.is_whole:
+            return self._value(base, sort)
         chosen = self._choice(term, sort)
         if base is not None and constant > 0 and free_variables(base) <= self._parameters:
             counter, below = self._whole.counters[sort], self._value(base, sort)
@@ -474,7 +599,33 @@ class _Translation:
             self._above.append(_next(counter, below, chosen) if constant == 1 else less)
         return chosen
 
+    def _neighbour(self, term: Term, base: Term, step: int) -> Term:
+        """Return a variable for the value after or before another; nothing is before the least."""
+        counter, known = self._whole.counters[base.sort], {*map(self._variable, self._parameters)}
+        is_fixed = free_variables(base) <= known | {*self._chosen.values()}
+        inner = None if is_fixed else self._inner
+        value = (
+            self._choice(term, base.sort) if inner is None else Var(f"near {len(inner)}", base.sort)
+        )
+        zero = Apply(counter.zero, ())
+        stays = conjunction((equal(base, zero), equal(value, zero)))
+        holds = disjunction((_next(counter, value, base), stays))
+        holds = _next(counter, base, value) if step > 0 else holds
+        if inner is not None:
+            inner[value] = holds
+        elif is_fixed:
+            self._above.append(holds)
+        return value
+
     def _formula(self, term: Term) -> Term:
+        if term.sort != BOOL or not isinstance(term, Apply | AtMost | Equal):
+            return self._translated(term)
+        outer, self._inner = self._inner, {}
+        atom = self._translated(term)
+        inner, self._inner = self._inner, outer
+        return exists(inner, conjunction((*inner.values(), atom)))
+
+    def _translated(self, term: Term) -> Term:
         match term:
             case Var():
                 return self._variable(term)
@@ -514,6 +665,20 @@ class _Translation:
             1: below,
             2: conjunction((below, negation(_next(counter, a, b)))),
         }.get(gap)
+
+
+def _row_shapes(model: Model) -> dict[Symbol, Flat]:
+    """Return the shapes of the rows of variables, messages, requests and outputs."""
+    shapes = argument_shapes(model)
+    for signature in (*model.messages, *model.requests, *model.outputs):
+        for history in signature.histories:
+            parts: list[Flat] = [Leaf(s) for s in (history.sender, history.receiver) if s]
+            for field, tag, _ in signature.split(history, history.symbol.arguments):
+                if tag is not False:
+                    option = Variant(BOOL, (field.shape,), field.blanks)
+                    parts.append(field.shape if tag is True else option)
+            shapes[history.symbol] = Product(tuple(parts))
+    return shapes
 
 
 def _has_comparisons(formula: Term) -> bool:

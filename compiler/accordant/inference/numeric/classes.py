@@ -71,9 +71,13 @@ def assignment(atom: Term, targets: Iterable[Var]) -> tuple[Var, Term] | None:
 
 
 class Classes:
-    """The classes of integer places: columns of symbols, and variables of actions or properties."""
+    """The classes of integer places: columns of symbols, and variables of actions or properties.
 
-    def __init__(self, model: Model) -> None:
+    `whole`: claims join classes too, and a class may also be decreased by one.
+    """
+
+    def __init__(self, model: Model, *, whole: bool = False) -> None:
+        self._lowest = -1 if whole else 0
         self._parents: dict[Hashable, Hashable] = {}
         self._computed: list[Hashable] = []
         self._literals: list[tuple[Hashable, int]] = []
@@ -91,9 +95,14 @@ class Classes:
             self._owner, self._targets = action.name, frozenset(action.definitions)
             for formula in (action.guard, *(content.formula for content in action.contents)):
                 self._visit(formula)
-            for assertion in action.assertions if model.positions else ():  # see `Abstraction`
+            for assertion in (
+                action.assertions if whole or model.positions else ()
+            ):  # see `Abstraction`
                 self._visit(assertion.formula)
             self._updates(action.updates)
+        for claim in model.properties if whole else ():
+            self._owner, self._targets = claim.name, frozenset()
+            self._visit(claim.formula)
         self.erased = {*map(self.find, self._computed)}
         self.least: dict[Hashable, int] = {}
         for place, value in self._literals:
@@ -135,10 +144,10 @@ class Classes:
         if term.sort != INT:
             self._visit(term)
             return
-        base, constant = offset(term) or (term, -1)
+        base, constant = offset(term) or (term, -2)
         if base is None:
             self._literals.append((target, constant))
-        elif constant < 0:
+        elif constant < self._lowest:
             self._computed.append(target)
         else:
             self._join(self._place(base), target)

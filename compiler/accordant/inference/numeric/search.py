@@ -69,10 +69,13 @@ class NumericSearch:
         self._refinement: Refinement | None = None
         self.houdini = Houdini(model, deadline)
 
-    def run(self) -> str:
-        """Search; return why some claim is not proved, or nothing if all are."""
+    def run(self, *, whole: bool = False) -> str:
+        """Search; return why some claim is not proved, or nothing if all are.
+
+        `whole`: only a proof of all claims is of use, so it ends if a sample violates one.
+        """
         try:
-            self._run()
+            self._run(whole)
         except OutOfTime:
             self._adopt_better()
             return "time ran out"
@@ -99,7 +102,7 @@ class NumericSearch:
             self.houdini.minimize()
         return self.houdini.proved()
 
-    def _run(self) -> None:
+    def _run(self, whole: bool) -> None:
         houdini, model = self.houdini, self._model
         self._log(f"looking at states with {self._scope.describe(model)}, and more")
         if has_tagged_sets(model) and self._refine(self._deadline.remaining / 2):
@@ -111,6 +114,9 @@ class NumericSearch:
         houdini.false = {
             c for c in houdini.wanted if not isinstance(c, Lemma) and c.name in self._broken
         }
+        if whole and houdini.false:
+            houdini.dropped = dict.fromkeys(houdini.false)
+            return
         samples = Samples(self._templates, states, self._seed)
         miner, about_time = Miner(samples, self._deadline), list[Candidate]()
         timed = None if model.clocks is None else TimedMiner(samples, self._deadline)

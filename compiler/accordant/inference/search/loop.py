@@ -39,6 +39,9 @@ _TRIED = 40
 _LARGE = 100
 """Steps after whose exclusion a protocol is worth samples in which its counters come far."""
 
+_TURN, _TURNS = 100, 3
+"""The counterexamples to induction after which another search gets a turn, and how that grows."""
+
 _FIRST = 270
 """Steps after whose exclusion it is better to begin again: early lemmas are special cases."""
 
@@ -94,7 +97,9 @@ class Search:
         self._origins: dict[Lemma, None] = {}
         self._necessary: dict[Lemma, tuple[Claim, frozenset[Claim]]] = {}
         self._sampled: set[Scope] = set()
-        self._enough, self._unproved = _FIRST, 0
+        self._enough, self._unproved, self._pause = _FIRST, 0, _TURN
+        self.on_turn: Callable[[], None] = lambda: None
+        """Called whenever the search has gone on for so long that another deserves a turn."""
         self._slow = False  # whether the prover is sooner done than the instance
         self._bearable, self._excluded, self._tidy = _TROUBLE, 0, False
 
@@ -106,6 +111,9 @@ class Search:
             claim, found = broken
             if self._excluded >= self._enough:
                 return Stuck("", None)
+            if self._excluded >= self._pause:
+                self._pause *= _TURNS
+                self.on_turn()
             if isinstance(claim, Lemma):
                 self._support(claim, found)
             elif found is None or not self._exclude(claim, found):

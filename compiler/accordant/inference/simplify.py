@@ -1,0 +1,174 @@
+"""Simpler models in which to search, and the way back for their lemmas.
+
+The passes are: comparisons of sizes as quorums, weaker links and no clocks, a slice, and integers
+as counters. None is trusted, since the lemmas are verified on the spec itself.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import chain, count
+
+from msgspec.structs import replace
+
+from accordant.deadline import Deadline
+from accordant.finite.integers import has_computed_values, has_integers
+from accordant.finite.ranges import collection_sorts
+from accordant.finite.successors import machine
+from accordant.inference.atoms.atom import Word
+from accordant.inference.declaration import Declaration
+from accordant.inference.lemma import Lemma, Part
+from accordant.inference.logs.shape import find_log
+from accordant.inference.numeric.abstraction import Abstraction
+from accordant.inference.numeric.support import finitely_supported, is_guarded
+from accordant.inference.numeric.walks import Walks
+from accordant.inference.printing.implications import plainly
+from accordant.inference.printing.spec_names import spec_words
+from accordant.inference.printing.values import Unsayable
+from accordant.inference.sampling import sizes
+from accordant.model.history import with_history
+from accordant.model.slicing import Slice, weakened
+from accordant.model.sorts import QuorumSort
+from accordant.model.system import Boolean, Comparison, Condition, Model, QuorumLayout
+from accordant.model.term import BOOL, INT, Sort, Symbol, Term, Var, symbols_of
+from accordant.model.text import show_condition
+from accordant.prove.counted import is_quorum, size_tests, with_quorum_tests
+
+_WALKS = 12
+"""The random executions in which no counter may go below its least value."""
+
+
+@dataclass(frozen=True)
+class Simplified:
+    """A `model` that is simpler than the `original`, which has the further `quorums`.
+
+    `is_promising`: it suits other searches than the original, and is tried before that.
+    `waits`: the original first gets a short turn, in which the search for integers may succeed.
+    """
+
+    original: Model
+    quorums: tuple[Declaration, ...]
+    sliced: Slice
+    counters: Abstraction | None
+    model: Model
+    is_promising: bool
+    waits: bool = False
+
+    def lemma(self, lemma: Lemma) -> Lemma:
+        """Return a lemma as one about the original. Raises `Unsayable`."""
+        return self._widened(lemma if self.counters is None else self.counters.carried(lemma))
+
+    def _widened(self, lemma: Lemma) -> Lemma:
+        def word(old: Word) -> Word:
+            return replace(old, term=self.sliced.back(old.term))
+
+        return Lemma(lemma.sorts, tuple(Part(word(p.word), p.row, p.truth) for p in lemma.parts))
+
+    def with_histories(
+        self, bodies: Iterable[tuple[Symbol, Sequence[Var], Term]]
+    ) -> tuple[Model, dict[str, tuple[tuple[Var, ...], Term]]]:
+        """Return the original with some histories of the simpler model, and their definitions."""
+        model, found = self.original, {}
+        for symbol, formals, body in bodies:
+            if self.counters is not None:
+                formals, body = self.counters.carried_relation(formals, body)
+            found[symbol.name] = tuple(formals), self.sliced.back(body)
+            model, _ = with_history(model, symbol.name, *found[symbol.name])
+        return replace(model, properties=self.original.properties), found
+
+    def bounds(self, histories: Iterable[Symbol]) -> list[Lemma]:
+        """Return what the lemmas take for granted: that no counter is below its least value."""
+        if self.counters is None:
+            return []
+        found = filter(None, map(self.counters.concrete, self.counters.all_bounds(histories)))
+        own = {symbol for symbol in self.original.symbols if INT in symbol.arguments}
+        infinite = own - finitely_supported(self.original)
+        lemmas = map(self._widened, found)
+        return [lemma for lemma in lemmas if infinite.isdisjoint(symbols_of(lemma.formula))]
+
+    def check(self, model: Model, lemmas: Iterable[Lemma]) -> None:
+        """Raise `Unsayable` if a lemma of the original with histories has an unguarded integer."""
+        supported = finitely_supported(self.original) | (
+            {*model.symbols} - {*self.original.symbols}
+        )
+        for lemma in lemmas if self.counters is not None else ():
+            if not is_guarded(plainly(lemma).formula, supported):
+                raise Unsayable("all integers")
+
+
+def simplifications(model: Model) -> Iterator[Simplified]:
+    """Yield simpler models: with weaker links and no clocks, then with those of the spec."""
+    original, quorums = _with_quorums(model)
+    counted = with_quorum_tests(original)
+    if counted is original:
+        original, counted, quorums = model, model, ()
+    weaker, before = weakened(counted), tuple[Symbol, ...]()
+    for start in (counted,) if weaker is counted else (weaker, counted):
+        sliced = Slice(start)
+        if not sliced.model.actions or sliced.model.symbols == before:
+            continue
+        before = sliced.model.symbols
+        if has_computed_values(sliced.model):
+            counters = _counters(sliced.model)
+            if counters is not None:
+                simple = counters.whole()
+                waits = find_log(simple) is None
+                yield Simplified(original, quorums, sliced, counters, simple, True, waits)
+            sliced = Slice(start, fields=False)  # the searches for integers print their own lemmas
+        if counted is not model or set(sliced.model.symbols) != set(model.symbols):
+            is_other = counted is not model or _obstacles(sliced.model) != _obstacles(model)
+            waits = counted is not model and find_log(sliced.model) is None
+            yield Simplified(original, quorums, sliced, None, sliced.model, is_other, waits)
+
+
+def _obstacles(model: Model) -> tuple[object, ...]:
+    """Return what makes a search slow, or rules one out: state on links, integers and lists."""
+    hard = {INT, model.positions, *collection_sorts(model)}
+    stored = [s for s in model.symbols if s.mutable and not s.is_history]
+    return has_computed_values(model), [s for s in stored if hard & {s.result, *s.arguments}]
+
+
+def _counters(model: Model) -> Abstraction | None:
+    """Return the reading of a model's integers as counters, if its claims need no arithmetic."""
+    if not has_integers(model) or collection_sorts(model) or model.clocks is not None:
+        return None
+    counters = Abstraction(model, whole=True)
+    if not counters.keeps_claims or (scope := sizes.first(model)) is None:
+        return None
+    lemmas = filter(None, map(counters.concrete, counters.all_bounds(())))
+    bounds = [machine(model).compile(lemma.formula) for lemma in lemmas]
+    states = Walks(model, scope, (0, 1), 0).states(_WALKS, Deadline(None))
+    return counters if all(holds(state) for holds in bounds for state in states) else None
+
+
+def _with_quorums(model: Model) -> tuple[Model, tuple[Declaration, ...]]:
+    """Return the model with a quorum for each comparison of a size that tests for one."""
+    declarations: list[Declaration] = []
+    for role, condition in dict.fromkeys((node.sort, c) for node, _, c in size_tests(model)):
+        names = chain(["Quorum"], (f"Quorum{number}" for number in count(2)))
+        taken = spec_words(model)
+        sort = Sort(next(name for name in names if name not in taken))
+        member = Symbol(f"{sort}.member", (role, sort), BOOL, False, kind="member")
+        for threshold in (condition, _opposite(condition)):
+            if any(q.of == role and is_quorum(model, q, threshold) for q in model.quorums):
+                break
+            quorum = QuorumLayout(sort, role, member, threshold)
+            more = replace(
+                model,
+                sorts=(*model.sorts, QuorumSort(sort, member)),
+                symbols=(*model.symbols, member),
+                quorums=(*model.quorums, quorum),
+            )
+            if is_quorum(more, quorum, threshold):
+                model, text = more, re.sub(rf"\btotal {role}\b", "total", show_condition(threshold))
+                declarations.append(Declaration(sort.name, f"quorum {sort} of {role}: {text}\n"))
+                break
+    return model, tuple(declarations)
+
+
+def _opposite(condition: Condition) -> Condition:
+    if isinstance(condition, Comparison) and condition.operator == "<=":
+        return replace(condition, operator=">")
+    return Boolean("not", (condition,))

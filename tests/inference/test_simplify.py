@@ -1,0 +1,195 @@
+"""Inference does not depend on how a spec is spelled: it searches in a simplified model."""
+
+import pytest
+from accordant.diagnostics import Source
+from accordant.finite.integers import has_computed_values
+from accordant.frontend import compile_source
+from accordant.inference.find import Found
+from accordant.inference.logs.shape import find_log
+from accordant.inference.simplify import simplifications
+from accordant.model.slicing import Slice, weakened
+from accordant.model.validate import validate
+from accordant.pipeline.claims import verify
+from accordant.pipeline.lemmas import extended
+from accordant.prove.counted import with_quorum_tests
+
+from tests.compiling import ROOT
+from tests.inference.patiently import CHECK, infer
+
+ELECTION = """protocol Election
+counter Term
+quorum Majority of Node: 2 * size > total
+message Ask(term: Term)
+message Vote(term: Term)
+role Node:
+    durable term: Term
+    votes: set Node
+    leads: bool
+    timer campaign
+    on timeout campaign:
+        term := term.next
+        votes := {self}
+        leads := false
+        send Ask(term) to Node - self
+    on Ask(t) when t > term:
+        term := t
+        votes := {}
+        leads := false
+        reply Vote(t)
+    on Vote(t) from voter when t = term and self in votes:
+        votes += voter
+        if votes includes Majority:
+            leads := true
+safety one_leader: forall a, b: Node: a.leads and b.leads and a.term = b.term implies a = b
+"""
+
+INTEGERS = (("counter Term\n", ""), (": Term", ": int"), ("term.next", "term + 1"))
+
+RAFT = (ROOT / "specs/tutorial/textbook_raft.accord").read_text()
+
+DECLARED = ("quorum Majority of Node: 2 * size > total\n", "")
+
+
+def rewritten(text, *changes):
+    for old, new in changes:
+        assert old in text
+        text = text.replace(old, new)
+    return compile_source(Source("rewritten.accord", text))
+
+
+def counted(test):
+    return DECLARED, ("votes includes Majority", test)
+
+
+def is_proved(one):
+    found = infer(one.model)
+    return (
+        found.complete and verify(extended(one, found.invariants).model, CHECK).status == "proved"
+    )
+
+
+ELECTIONS = {
+    "statistic": (
+        ("    leads: bool\n", "    leads: bool\n    asked: int\n"),
+        ("term := term.next\n", "term := term.next\n        asked += 2\n"),
+        ("Ask(term: Term)", "Ask(term: Term, asked: int)"),
+        ("Ask(term)", "Ask(term, asked)"),
+        ("Ask(t)", "Ask(t, _)"),
+    ),
+    "fifo": (("counter Term", "network fifo\ncounter Term"),),
+    "clocks": (("counter Term", "clocks drift 1 percent\ncounter Term"),),
+    "counted": counted("size(votes) >= total Node // 2 + 1"),
+}
+
+
+@pytest.mark.parametrize("name", ELECTIONS)
+def test_a_rewritten_election_has_the_symbols_of_the_plain_one(name):
+    simple = next(simplifications(rewritten(ELECTION, *ELECTIONS[name]).model))
+    plain = rewritten(ELECTION).model
+    assert simple.is_promising
+    assert not validate(simple.model)
+    assert not has_computed_values(simple.model)
+    assert {s for s in simple.model.symbols if s.mutable} == {s for s in plain.symbols if s.mutable}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", ["statistic", "counted", "integers"])
+def test_the_lemmas_are_proved_on_the_rewritten_spec(name, monkeypatch):
+    monkeypatch.setattr(
+        "accordant.inference.find._NumericFinding.result", lambda _: Found((), False)
+    )
+    assert is_proved(rewritten(ELECTION, *ELECTIONS.get(name, INTEGERS)))
+
+
+def test_an_integer_that_goes_below_zero_is_no_counter():
+    def counters(step):
+        model = rewritten(ELECTION, *INTEGERS, ("term + 1", step)).model
+        return any(simple.counters for simple in simplifications(model))
+
+    assert counters("term + 1")
+    assert not counters("term - 1")
+
+
+def test_links_stay_if_a_claim_speaks_of_them():
+    claim = "invariant once: forall n: Node: not pending Ask(_) from n to n\n"
+    model = rewritten(ELECTION + claim, *ELECTIONS["fifo"]).model
+    assert weakened(model) is model
+    assert Slice(model).model.positions is not None
+
+
+@pytest.mark.parametrize(
+    ("test", "is_read"),
+    [
+        ("size(votes) > size(Node) // 2", True),
+        ("not size(votes) + 0 <= total Node // 2", True),
+        ("2 * size(votes) >= total Node", False),
+        ("3 * size(votes) > 2 * total Node", False),
+        ("size(votes) = total Node // 2 + 1", False),
+    ],
+)
+def test_only_a_comparison_that_agrees_with_a_quorum_is_read_as_one(test, is_read):
+    model = rewritten(ELECTION, ("votes includes Majority", test)).model
+    assert (with_quorum_tests(model) is not model) == is_read
+
+
+@pytest.mark.parametrize("threshold", ["size = 1", "size >= 2"])
+def test_a_quorum_that_is_not_monotone_or_may_not_exist_is_not_used(threshold):
+    test = ("votes includes Majority", threshold.replace("size", "size(votes)"))
+    model = rewritten(ELECTION, ("2 * size > total", threshold), test).model
+    assert with_quorum_tests(model) is model
+
+
+@pytest.mark.ci
+def test_half_of_the_votes_do_not_elect_one_leader():
+    fact = "fact meet: forall p, q: Majority: exists n: Node: n in p and n in q\n"
+    claim = "safety meets: forall a, b: Node: {0} and {1} implies (exists n: Node: {2})\n"
+
+    def status(relation):
+        sizes = (f"2 * size({node}.votes) {relation} total Node" for node in "ab")
+        text = ELECTION.partition("safety")[0] + fact
+        text += claim.format(*sizes, "n in a.votes and n in b.votes")
+        return verify(rewritten(text).model, CHECK).properties[0].status
+
+    assert status(">") == "proved"
+    assert status(">=") != "proved"
+
+
+RAFTS = {
+    "statistic": (
+        ("    votes: set Server\n", "    votes: set Server\n    elections: int\n"),
+        ("votes := {self}\n", "votes := {self}\n        elections += 1\n"),
+    ),
+    "fifo": (("counter Term", "network fifo\ncounter Term"),),
+    "integers": (
+        ("counter Term\ncounter Index\n", ""),
+        *((": Term", ": int"), (": Index", ": int"), (" Index", " int")),
+        *((".next", " + 1"), (".previous", " - 1"), ("> zero", "> 0")),
+    ),
+    "counted": (
+        ("quorum Majority of Server: 2 * size > total\n", ""),
+        *(
+            (f"{s} includes Majority", f"2 * size({s}) > size(Server)")
+            for s in ("votes", "holders")
+        ),
+    ),
+}
+
+
+@pytest.mark.parametrize("name", RAFTS)
+def test_the_log_of_a_rewritten_raft_is_found(name):
+    simple = next(simplifications(rewritten(RAFT, *RAFTS[name]).model))
+    log = find_log(simple.model)
+    assert simple.is_promising
+    assert not has_computed_values(simple.model)
+    assert (log.epoch.name, log.end.name) == ("Server.current_term", "Server.last_index")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", RAFTS)
+def test_a_rewritten_raft_is_proved(name):
+    assert is_proved(rewritten(RAFT, *RAFTS[name]))
+
+
+@pytest.mark.slow
+def test_a_search_that_is_lost_gives_the_bounded_one_a_turn():
+    assert is_proved(rewritten((ROOT / "tests/inference/etcd_election.accord").read_text()))
