@@ -44,6 +44,7 @@ SYNOPSIS = re.compile(r"\b[A-Z][A-Z_]+\b|[…|\[]")
 ARGUMENTS = {
     "python -m benchmarks.certificates": "specs/causal_broadcast.accord",
     "python -m benchmarks.soundness": "pattern_inside_some",
+    "python -m benchmarks.rewrites": "consensus --set all --rewrites unused_int",
     "python -m benchmarks.kv": "--seconds 0.2 --failovers 1",
     "python -m benchmarks.kv --profile": "--seconds 0.5",
     "nice -n -5 python -m benchmarks.kv.large": "20000 100",
@@ -66,6 +67,7 @@ ARGUMENTS = {
 
 VALUES = {
     "FILE…": "tests/inference/protocols/election.accord",
+    "fuzz.run 2000 20000": "fuzz.run 2000 2",
     "PATH_OF_ACCORDANT": ".",
     "accordant certs renew": (
         "accordant certs init certs && accordant certs node certs a1 a2 && "

@@ -97,6 +97,18 @@ TRUE = {
             on request Put(x) when size(held) < 3: held += x
         safety few: forall n: N: size(n.held) <= 3
         """,
+    "counted quorums": """
+        protocol Votes
+        quorum Most of N: 2 * size > total
+        request Vote(by: N)
+        role N:
+            durable votes: set N
+            durable won: bool
+            on request Vote(by):
+                votes += by
+                if size(votes) > size(N) // 2: won := true
+        safety enough: forall n: N: n.won implies n.votes includes Most
+        """,
 }
 
 
@@ -132,6 +144,7 @@ def test_a_certificate_from_either_solver_is_confirmed_by_both(name, solver):
         ("lists", "log + [x]", "[x] + log"),
         ("sums", "added += 1", "added += 2"),
         ("sizes", "< 3", "< 4"),
+        ("counted quorums", "> size(N)", ">= size(N)"),
     ],
 )
 def test_the_evidence_for_a_right_spec_does_not_confirm_a_wrong_one(name, old, new):
@@ -187,12 +200,20 @@ def test_a_law_must_be_about_a_sum_of_the_obligation():
         "    require false",
         "network fifo",
         "definition a: false",
+        "quorum a of N: size > 0",
         "invariant x: y",
     ],
 )
 def test_declarations_cannot_change_the_spec(declarations):
     with pytest.raises(Refused):
         statuses(FLAGS.format("a := true"), Proof({}), declarations)
+
+
+@pytest.mark.parametrize("omitted", [(), ("Q is available",)])
+def test_an_added_quorum_must_exist(omitted):
+    proof = Proof({}, omitted=omitted)
+    found = statuses(FLAGS.format("a := true"), proof, "quorum Q of N: size >= 2")
+    assert found["Q is available"] == ("undecided" if omitted else "rejected")
 
 
 @pytest.mark.parametrize(

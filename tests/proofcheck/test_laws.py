@@ -148,3 +148,25 @@ def test_sorts():
         (value,) = successor.variables
         held = [evaluate(successor.body, state, {value: x}) for x in state.carriers[value.sort]]
         assert held == [True] * (len(held) - 1) + [False]
+
+
+@pytest.mark.parametrize("threshold", ["2 * size > total", "size >= total", "3 * size > total"])
+def test_counted_sets_and_quorums(threshold):
+    model = model_of(
+        f"""
+        protocol P
+        quorum Q of N: {threshold}
+        request Add(n: N)
+        role N:
+            votes: set N
+            on request Add(n): votes += n
+        safety s: forall n: N: size(n.votes) >= 0 or n.votes includes Q
+        """
+    )
+    (count,) = {part for part in t.subterms(model.properties[0].formula) if type(part) is t.Sum}
+    found = [closed(law) for law in laws.of_quorum(model.quorums[0], count)]
+    states = [state for seed in range(5) for one in walks(model, seed, 2) for state in one.states]
+    assert len(found) == 2
+    assert states
+    for law, state in product(found, states):
+        assert evaluate(law, state, {})

@@ -75,8 +75,11 @@ _FIRST_SEARCH = 2.0
 _LEAST = 1.0
 """Seconds without which the search for invariants does not begin."""
 
-_RETRY_SECONDS, _RETRIES = 20.0, 2
-"""Inference that has run out of candidates gets so many further seeds, within so many seconds."""
+_RETRIES = 2
+"""Inference that has run out of candidates gets so many further seeds."""
+
+_NOTICEABLE = 20.0
+"""Seconds of further waiting from which it is worth saying that inference has ended."""
 
 _FACT_SECONDS = 30.0
 """Seconds at most for finding out which quorum facts a proof lacks."""
@@ -252,7 +255,7 @@ def _verify_with_found(
             if found is not None:
                 report = _with_some_proved(one, found, report, options, progress)
                 inferred = report.inferred
-                if found.exhausted and not search.has_ended and until.remaining > _RETRY_SECONDS:
+                if found.exhausted and not search.has_ended and until.remaining > _NOTICEABLE:
                     announce(exhausted_note(open_ - {*found.proved}, until.remaining))
                 progress(0, 1, "searching for a counterexample to the unproved properties")
                 search.wait(until.remaining)
@@ -434,8 +437,11 @@ def _attempts(
     for retries in count():
         if best is None or best.complete or wanted <= {*best.proved}:
             break
-        late = retries >= _RETRIES or seconds - deadline.remaining > _RETRY_SECONDS
-        if search.has_ended or deadline.remaining < first or (best.exhausted and late):
+        if (
+            search.has_ended
+            or deadline.remaining < first
+            or (best.exhausted and retries >= _RETRIES)
+        ):
             break
         # The cache would make it start from the lemmas that have led nowhere.
         options = replace(options, seed=options.seed + _SEED_STEP, cache=None)

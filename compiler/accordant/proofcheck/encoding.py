@@ -60,6 +60,7 @@ class Encoder:
         self.binders: dict[str, t.Sum | t.Join] = {}
         self.operations: dict[str, t.Operation] = {}
         self.collections = {d.sort: d for d in model.sorts if isinstance(d, ListSort | MapSort)}
+        self._quorums = [q for q in model.quorums if q.met is None and q.base is None]
         self._symbols: dict[str, t.Symbol] = {}
         self._encoded: dict[Term, Expr] = {}
 
@@ -117,6 +118,9 @@ class Encoder:
                 yield from laws.of_map_comprehension(of_binder, binder)
             elif [variable.sort for variable in binder.variables] == [t.INT]:
                 yield laws.of_ranges()
+            for quorum in self._quorums:
+                if isinstance(binder, t.Sum) and smtlib.name(quorum.member.name) in names:
+                    yield from laws.of_quorum(quorum, binder)
 
     def _sum_law(self, hint: SumLaw, names: dict[str, None]) -> Term:
         def named(name: str) -> t.Sum:

@@ -230,6 +230,18 @@ def of_ranges() -> Term:
     return t.equal(count((_K,), _between(_I, _K, _J)), _greater(ZERO, _minus(_J, _I)))
 
 
+def of_quorum(quorum: system.QuorumLayout, one: t.Sum) -> Iterator[Term]:
+    """Yield that a counted set includes a quorum exactly if a size up to its own is enough."""
+    counts = isinstance(one.body, t.Ite) and {one.body.then, one.body.otherwise} == {ZERO, ONE}
+    if counts and [node.sort for node in one.variables] == [quorum.of]:
+        chosen = Var("q", quorum.sort)
+        member = t.Apply(quorum.member, (*one.variables, chosen))
+        inside = t.forall(one.variables, _given(member, t.equal(one.body, ONE)))
+        enough = _both(_between(ZERO, _K, _plus(one, ONE)), condition(quorum.threshold, {SIZE: _K}))
+        yield _given(condition(quorum.threshold, {SIZE: one}), t.exists((chosen,), inside))
+        yield _given(t.exists((chosen,), inside), t.exists((_K,), enough))
+
+
 def _body_at(one: t.Sum, values: Sequence[Term]) -> Term:
     scope: dict[Var, Term] = {variable: variable for variable in free_in_order(one)}
     return substitute(one.body, scope | dict(zip(one.variables, values, strict=True)))

@@ -45,9 +45,10 @@ def extended(spec: Compiled, version: Version) -> Compiled:
 
 
 def _check_declarations(text: str, spec: Compiled) -> None:
-    """Refuse all but invariants, facts, histories and definitions with names of their own.
+    """Refuse all but invariants, facts, and histories, definitions and quorums with new names.
 
     These add claims and ghost state. They change neither the executions nor the spec's claims.
+    That a new quorum exists is an obligation like any other.
     """
     diagnostics = Diagnostics()
     parsed = parse(Source("the certificate", f"protocol Added\n\n{text}\n"), diagnostics)
@@ -57,15 +58,15 @@ def _check_declarations(text: str, spec: Compiled) -> None:
         raise _wrong(error) from None
     assert parsed is not None
     if parsed != tree.Protocol(parsed.name, None, parsed.declarations, parsed.span):
-        raise Refused("it declares more than invariants, facts and histories")
+        raise Refused("it declares more than invariants, facts, histories and quorums")
     texts = (source.text for source in (spec.source, *spec.protocol.imports))
     code = re.sub(r'(?s)""".*?"""|#[^\n]*', " ", "\n".join(texts))
     for one in parsed.declarations:
-        if isinstance(one, tree.DefinitionDeclaration):
+        if isinstance(one, tree.DefinitionDeclaration | tree.QuorumDeclaration):
             if one.name.text in re.findall(r"\w+", code):
                 raise Refused(f"it defines `{one.name.text}`, a name that the spec uses")
         elif not (isinstance(one, tree.PropertyDeclaration) and one.kind in ("invariant", "fact")):
-            raise Refused("it declares more than invariants, facts and histories")
+            raise Refused("it declares more than invariants, facts, histories and quorums")
 
 
 def _wrong(error: SpecError) -> Refused:

@@ -26,6 +26,7 @@ from accordant.model.term import (
     conjuncts,
     disjunction,
     negation,
+    symbols_of,
 )
 from accordant.prove.counted import with_quorum_tests
 from accordant.prove.obligations import Obligations, Task, obligations
@@ -35,7 +36,11 @@ from accordant.prove.relational import relationalise
 def work_of(model: Model, facts: Sequence[Axiom], *, lemmas: bool = True) -> Obligations:
     """Return all that is to be shown of a model; see `obligations`."""
     switched = _switched(model)
-    work = obligations(switched, relationalise(with_quorum_tests(switched)), facts, lemmas=lemmas)
+    # A proof whose properties speak of no quorum needs its sizes as numbers.
+    members = {quorum.member for quorum in model.quorums}
+    mixed = any(not members.isdisjoint(symbols_of(p.formula)) for p in model.properties)
+    encoded = relationalise(with_quorum_tests(switched) if mixed else switched)
+    work = obligations(switched, encoded, facts, lemmas=lemmas)
     if switched is model:
         return work
     originals = {action.name: action for action in model.actions}
