@@ -36,11 +36,13 @@ def pytest_collection(session: pytest.Session) -> None:
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects
 def pytest_collection_modifyitems(config: pytest.Config, items: list[Any]) -> None:
-    """Mark as `ci` the cases of a test that its `default_cases` do not name."""
+    """Mark as `ci` the cases of a test that its `default_cases` do not name, unless `slow`."""
     unused: dict[tuple[str, str], bool] = {}
     for item in items:
-        marker = item.get_closest_marker("default_cases")
-        if marker is None or item.get_closest_marker("slow"):
+        if item.get_closest_marker("slow"):
+            item.own_markers = [one for one in item.own_markers if one.name != "ci"]
+            continue
+        if (marker := item.get_closest_marker("default_cases")) is None:
             continue
         matching = [pattern for pattern in marker.args if fnmatchcase(item.callspec.id, pattern)]
         if not matching:

@@ -61,7 +61,7 @@ ARGUMENTS = {
     "python -m benchmarks.scaling": "--sizes 3",
     "python -m benchmarks.compiling": "--sizes 5 10",
     "python -m accordant": "--version",
-    "ACCORDANT_UPDATE_GOLDENS=1 pytest": "tests/test_readme.py -k README.md",
+    "ACCORDANT_UPDATE_GOLDENS=1 pytest": "tests/test_readme.py -k README.md -m ci",
 }
 """The arguments that are added to a command, mostly to make it shorter."""
 
@@ -177,6 +177,7 @@ def test_the_tables_are_current() -> None:
         assert command in (ROOT / path).read_text("utf-8")
 
 
+@pytest.mark.default_cases("accordant cache clear")
 @pytest.mark.parametrize(
     "command",
     [

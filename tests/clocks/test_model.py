@@ -47,6 +47,7 @@ def test_the_model_is_valid(name):
     assert validate(variant(name).model) == []
 
 
+@pytest.mark.ci
 def test_rounding_costs_a_millisecond():
     """101 * 9801 <= 99 * 9999, and the server may round away almost 1 of its 10000 ms."""
 

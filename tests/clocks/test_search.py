@@ -36,6 +36,7 @@ def test_a_lease_that_ignores_drift_is_refuted():
     assert milliseconds.is_integer()
 
 
+@pytest.mark.ci
 def test_a_bug_that_needs_a_fraction_of_a_millisecond_is_found():
     """Without drift, equal durations are wrong only because the server rounds its clock down."""
     text = (FOLDER / "lease.accord").read_text("utf-8")
@@ -46,6 +47,7 @@ def test_a_bug_that_needs_a_fraction_of_a_millisecond_is_found():
     assert any(start % model.clocks.units for start in starts(model, trace))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "old", "new", "nodes", "steps"),
     [

@@ -37,6 +37,7 @@ async def ended(cluster: Cluster, node: str) -> str:
     return account
 
 
+@pytest.mark.default_cases("shard_transfer")
 @pytest.mark.parametrize("module", [PAXOS, SHARDS], ids=lambda path: path.stem)
 def test_a_node_whose_disk_was_lost_is_refused(tmp_path: Path, module: Path) -> None:
     async def run() -> None:
@@ -60,6 +61,7 @@ def test_a_node_whose_disk_was_lost_is_refused(tmp_path: Path, module: Path) -> 
     asyncio.run(run())
 
 
+@pytest.mark.ci
 def test_writes_are_not_lost_to_an_empty_disk(tmp_path: Path) -> None:
     """Two nodes have some writes, and of these one is gone, and one comes with an empty disk."""
 
@@ -123,6 +125,7 @@ async def restored(tmp_path: Path, rounds: int) -> None:
             await client.aclose()
 
 
+@pytest.mark.ci
 def test_a_backup_of_a_cluster_that_runs_is_restored(tmp_path: Path) -> None:
     asyncio.run(restored(tmp_path, 2))
 

@@ -87,6 +87,7 @@ def test_what_is_no_constant(
     assert problem in str(caught.value)
 
 
+@pytest.mark.ci
 def test_they_stay_what_the_directory_has(tmp_path: Path) -> None:
     async def run(**options: Any) -> list[object]:
         async with Cluster(MULTI_PAXOS, 1, data=tmp_path, trace=False, **options) as cluster:

@@ -34,6 +34,7 @@ def test_paxos_decides_once(accordant: Runner) -> None:
     accordant(PAXOS, body, nodes=SMALL)
 
 
+@pytest.mark.default_cases("simulator-causal_broadcast", "simulator-vector_clocks")
 @pytest.mark.parametrize("name", ["causal_broadcast", "vector_clocks"])
 def test_an_answer_waits_for_its_question(accordant: Runner, name: str) -> None:
     async def body(cluster: Driver) -> None:
@@ -103,6 +104,7 @@ def finished(cluster: Driver) -> list[Any]:
     return [told.output for told in cluster.outputs if isinstance(told.output, module.Finished)]
 
 
+@pytest.mark.default_cases("cluster-True", "simulator-False")
 @pytest.mark.parametrize("answer", [True, False])
 def test_the_application_answers(accordant: Runner, answer: bool) -> None:
     async def body(cluster: Driver) -> None:

@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
 from accordant_runtime.cluster import Cluster
 from accordant_runtime.cluster.nemesis import FAULTS, Nemesis
 
@@ -15,6 +16,7 @@ from tests.host.modules import GENERATED
 SHARDS = GENERATED / "shard_transfer.py"
 
 
+@pytest.mark.ci
 def test_every_fault_is_undone(tmp_path: Path) -> None:
     async def run() -> None:
         async with Cluster(SHARDS, 3, data=tmp_path) as cluster:
@@ -35,6 +37,7 @@ def test_every_fault_is_undone(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
+@pytest.mark.ci
 def test_a_node_that_dies_by_itself_is_a_finding(tmp_path: Path) -> None:
     from accordant.testing.torture import TortureOptions, torture
 

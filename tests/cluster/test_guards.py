@@ -17,6 +17,7 @@ from tests.kv.clients import connect, connect_async
 CLIENTS, SENT = 20, 4 * 1024 * 1024
 
 
+@pytest.mark.ci
 def test_a_full_disk_stops_writes_and_nothing_else(tmp_path: Path) -> None:
     async def run() -> None:
         async with service(tmp_path) as cluster:

@@ -61,6 +61,7 @@ def test_clocks_and_shared_constants(accordant: Runner, tmp_path: Path) -> None:
     accordant(built(TIMED, tmp_path), body, nodes=2, shared=shared)
 
 
+@pytest.mark.ci
 def test_a_backup_holds_the_messages_in_flight(tmp_path: Path) -> None:
     async def main() -> None:
         async with Cluster(module_path(STREAMS), 2, data=tmp_path / "cluster") as cluster:
@@ -87,6 +88,7 @@ def test_a_backup_holds_the_messages_in_flight(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_a_fifo_protocol_conforms_under_torture(tmp_path: Path) -> None:
     faults = "kill,kill all,partition,weather"
     options = ("--seconds", "4", "--rate", "50", "--faults", faults, "--data", tmp_path / "run")

@@ -66,6 +66,7 @@ def test_all_founders_are_retired_under_load_and_a_lost_disk_is_then_rebuilt(
     asyncio.run(run())
 
 
+@pytest.mark.ci
 def test_a_change_that_would_lose_the_majority_is_not_made() -> None:
     async def run() -> None:
         async with Cluster("raft", trace=False) as cluster:

@@ -49,6 +49,7 @@ async def commit(host: Any, command: str) -> None:
     await until(lambda: command in commands(host) and host.code.committed == host.code.last)
 
 
+@pytest.mark.ci
 def test_an_object_is_backed_up_under_load_and_restored_under_other_names(tmp_path: Path) -> None:
     tuning = replicated.Tuning(log_bytes=20_000, part_bytes=10_000)
 
@@ -141,6 +142,7 @@ def test_the_old_members_are_shut_out(tmp_path: Path, founders: str) -> None:
     run(tmp_path, RAFT, test)
 
 
+@pytest.mark.ci
 def test_no_backup_is_made_without_permission_space_or_leader_or_of_damaged_data(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -40,6 +40,7 @@ def data(cluster: Cluster, node: str) -> Path:
     return cluster.layout.node(node) / "data"
 
 
+@pytest.mark.ci
 def test_what_was_acknowledged_is_there_again(tmp_path: Path) -> None:
     """Of the writes, only the lost node and one of the others had the second ten."""
 
@@ -117,6 +118,7 @@ def test_disks_are_lost_thirty_times(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
+@pytest.mark.ci
 def test_what_cannot_be_replaced_is_refused(tmp_path: Path) -> None:
     async def run() -> None:
         async with service(tmp_path) as cluster:

@@ -40,6 +40,7 @@ def tortured(module: Path, directory: Path, options: TortureOptions) -> Result:
     return result
 
 
+@pytest.mark.ci
 def test_nothing_is_lost_and_every_step_is_the_models(tmp_path: Path) -> None:
     result = tortured(broken.RAFT, tmp_path, replace(SHORT, seconds=15))
     assert result.outcome == "right", result

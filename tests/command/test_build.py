@@ -62,6 +62,7 @@ def test_unproved_is_said_in_the_module(work: Path) -> None:
     assert "Proved: NO (built with --unproved)" in text
 
 
+@pytest.mark.ci
 def test_one_refusal_keeps_no_other_back(work: Path) -> None:
     (work / "generated").mkdir()
     (work / "generated/forgetful.py").write_text("old")
@@ -107,6 +108,7 @@ def test_two_specs_of_one_module_name(work: Path) -> None:
     assert not (work / "generated").exists()
 
 
+@pytest.mark.ci
 def test_building_twice_and_from_elsewhere_gives_the_same_bytes(
     work: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -55,6 +55,7 @@ OPTIONS = [(), ("--only=arrives",), ("--only=asked",), ("--liveness-states=3",),
 HURRIED = [("--search=0.001",), ("--timeout=0.001",)]
 
 
+@pytest.mark.ci
 @settings(max_examples=examples(25), deadline=None, suppress_health_check=list(HealthCheck))
 @given(
     st.sampled_from([*edits(RETRY), *edits(ONCE)]),

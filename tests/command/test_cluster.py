@@ -58,6 +58,7 @@ def up(
             process.communicate(timeout=60)
 
 
+@pytest.mark.ci
 def test_a_cluster_is_driven_from_elsewhere(tmp_path: Path) -> None:
     directory = tmp_path / ("a directory whose name is long" * 4)  # too long for a socket's name
     data = ("--data", str(directory))
@@ -133,6 +134,7 @@ def test_a_request_without_an_answer_may_still_be_done(
     assert (result.code, result.err) == (3, f"accordant: {problem}\n")
 
 
+@pytest.mark.ci
 def test_a_request_says_what_came_of_it(tmp_path: Path) -> None:
     def request(*words: str) -> Result:
         return run("cluster", "request", *words, "--data", tmp_path)
@@ -146,6 +148,7 @@ def test_a_request_says_what_came_of_it(tmp_path: Path) -> None:
         )
 
 
+@pytest.mark.ci
 def test_integers_in_requests_and_traces(tmp_path: Path) -> None:
     def add(amount: str) -> Result:
         return run("cluster", "request", "1", "Add", amount, "--data", tmp_path)
@@ -166,6 +169,7 @@ def test_integers_in_requests_and_traces(tmp_path: Path) -> None:
     assert run("check-trace", tmp_path, "--spec", ROOT / "specs" / "pn_counter.accord").code == 0
 
 
+@pytest.mark.ci
 def test_the_state_of_a_node_is_told_and_logged(tmp_path: Path) -> None:
     """Nobody votes, so the proposer gets no further."""
     propose = ("cluster", "request", "p1", "Propose", "tea", "--data", tmp_path)
@@ -187,6 +191,7 @@ def test_the_state_of_a_node_is_told_and_logged(tmp_path: Path) -> None:
     assert [line["since"] <= line["timestamp"] for line in states] == [True, True]
 
 
+@pytest.mark.ci
 def test_constants_of_a_file(tmp_path: Path) -> None:
     """The next `up` in the same directory needs no file."""
     data, file = tmp_path / "data", tmp_path / "constants.toml"
@@ -198,6 +203,7 @@ def test_constants_of_a_file(tmp_path: Path) -> None:
             assert "clients=" not in status.out  # without an application nobody listens for them
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_a_signal_stops_it(tmp_path: Path, number: signal.Signals) -> None:
     with up(tmp_path / "data", "--nodes", "1", "--no-trace", "--tls") as process:
@@ -210,6 +216,7 @@ def test_a_signal_stops_it(tmp_path: Path, number: signal.Signals) -> None:
     assert (tmp_path / "data" / "certs" / "n1.pem").exists()
 
 
+@pytest.mark.ci
 def test_a_terminal_shows_the_nodes_while_they_start(tmp_path: Path) -> None:
     arguments = ("--nodes", "1", "--app", "tests.cluster.applications:Refuses")
     terminal, other = pty.openpty()
@@ -232,6 +239,7 @@ def test_a_terminal_shows_the_nodes_while_they_start(tmp_path: Path) -> None:
     assert process.returncode == 2
 
 
+@pytest.mark.ci
 def test_a_node_that_dies_by_itself_is_exit_code_1(tmp_path: Path) -> None:
     data = tmp_path / "data"
     with up(data, "--nodes", "1") as process:
@@ -272,6 +280,7 @@ def test_what_cannot_be_is_told(tmp_path: Path, arguments: tuple[str, ...], text
     assert text in result.err
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("recorded", [True, False])
 def test_who_records_steps_is_told_that_the_files_grow(tmp_path: Path, recorded: bool) -> None:
     said: list[str] = []
@@ -306,6 +315,7 @@ def test_what_cannot_be_tortured(
     assert not [*tmp_path.glob("accordant-torture-*")], "nothing is left of what did not begin"
 
 
+@pytest.mark.ci
 def test_torture_tells_what_came_of_it(tmp_path: Path) -> None:
     raft = ROOT / "generated" / "raft.py"
     data = tmp_path / "data"
@@ -341,6 +351,7 @@ def test_torture_refuses_what_an_earlier_run_has_written(tmp_path: Path) -> None
     assert (result.code, "of an earlier run; choose another directory" in result.err) == (2, True)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("twice", [False, True])
 def test_an_interrupt_ends_torture_early_and_a_second_one_at_once(
     tmp_path: Path, twice: bool
@@ -384,6 +395,7 @@ def lives(pid: int) -> bool:
         return False
 
 
+@pytest.mark.ci
 @pytest.mark.skipif(sys.platform != "linux", reason="a paused process can outlive it elsewhere")
 def test_nothing_outlives_it(tmp_path: Path) -> None:
     data = tmp_path / "data"
@@ -400,6 +412,7 @@ def test_nothing_outlives_it(tmp_path: Path) -> None:
     assert (again.code, "no cluster is up" in again.err) == (2, True)
 
 
+@pytest.mark.ci
 def test_a_backup_is_made_up_or_down_and_restored_down(tmp_path: Path) -> None:
     directory, backups = tmp_path / "data", tmp_path / "backups"
     data = ("--data", str(directory))

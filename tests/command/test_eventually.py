@@ -41,6 +41,7 @@ def test_it_is_there_as_data() -> None:
     assert result["execution"]["text"].endswith(ENDING)
 
 
+@pytest.mark.ci
 def test_skipped_instances_are_in_the_last_line_json_and_junit():
     line = ("verify", "two_phase_commit", "--only=ended", "--liveness-states=1100")
     told = run(*line, "--junit=j.xml")

@@ -52,6 +52,7 @@ safety asked: forall n: Node: n.gone implies requested Go
     assert "meet is not proved" in result.out
 
 
+@pytest.mark.ci
 def test_one_property_is_proved_though_time_runs_out_for_another(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

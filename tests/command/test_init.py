@@ -13,6 +13,7 @@ from accordant import library
 from tests.command.running import ONCE, run
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("kind", library.STARTERS)
 def test_what_it_writes_is_proved_and_its_test_passes(work: Path, kind: str) -> None:
     result = run("init", "my_start", "--from", kind)
@@ -29,6 +30,7 @@ def test_what_it_writes_is_proved_and_its_test_passes(work: Path, kind: str) -> 
     assert "1 passed" in done.stdout
 
 
+@pytest.mark.ci
 def test_the_outbox_test_fails_if_a_duplicate_is_shipped(work: Path) -> None:
     assert run("init", "--from", "outbox").code == 0
     module = work / "generated" / "outbox.py"

@@ -61,6 +61,7 @@ def test_the_manual_lists_every_kind_of_document_and_only_keys_that_exist() -> N
     assert {name for name in named if "_" in name} <= keys
 
 
+@pytest.mark.ci
 def test_each_command_prints_its_document() -> None:
     Path("renamed.accord").write_text(ONCE.replace("kept", "held"))
     for kind, status, command in (
@@ -98,6 +99,7 @@ def test_the_text_is_a_function_of_the_json() -> None:
     assert render.text(decode(json.loads(json.dumps(result.data)))) == result.text
 
 
+@pytest.mark.ci
 def test_a_simulation_that_reaches_its_time_limit_is_unknown() -> None:
     run("build", "--unproved", "once.accord")
     options = "--seeds", "100000000", "--jobs", "1", "--timeout", "0.1"

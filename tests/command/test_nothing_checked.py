@@ -28,6 +28,7 @@ def built(spec: Path | str) -> str:
     return f"generated/{Path(spec).stem}.py"
 
 
+@pytest.mark.ci
 def test_a_timer_that_nothing_starts() -> None:
     verified = run("verify", SPECS / "silent_timer.accord")
     assert "warning[W104]: timer `tick` of Node never fires" in verified.err
@@ -72,6 +73,7 @@ def test_a_replay_in_which_the_code_ignores_all(work: Path) -> None:
     assert result.out.endswith("nothing checked: the code ignored every step\n")
 
 
+@pytest.mark.ci
 def test_constants_are_drawn_so_that_the_assumptions_hold() -> None:
     module = built(SPECS / "ring.accord")
     for nodes in (1, 5):
@@ -82,6 +84,7 @@ def test_constants_are_drawn_so_that_the_assumptions_hold() -> None:
         assert data["handlers"]["Node.on_candidate_2"] > 0
 
 
+@pytest.mark.ci
 def test_what_is_put_off_is_counted_by_assumption() -> None:
     module = built(SPECS / "jobs_wrong_delays.accord")
     result = run("simulate", module, "--seeds", "5", "--jobs", "1", "--faults", "none")

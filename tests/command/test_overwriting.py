@@ -39,6 +39,7 @@ def test_build_replaces_a_generated_module(module, newline):
     assert "from once.accord" in Path("once.py").read_text("utf-8")
 
 
+@pytest.mark.ci
 def test_simulate_saves_beside_a_file_of_the_user():
     def saved(*more):
         result = run("simulate", "generated/forgetful.py", "--jobs", "1", "--json", *more)
@@ -60,6 +61,7 @@ def test_executions_are_saved_beside_a_file_of_the_user():
     assert json.loads(path.with_suffix(".2.json").read_text())["steps"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["history.jsonl", "history.svg", "backup/photo"])
 def test_torture_refuses_a_directory_with_the_names_of_its_results(name):
     path = mine(name)

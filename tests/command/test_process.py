@@ -147,6 +147,7 @@ except KeyboardInterrupt:
         assert process.wait(timeout=30) == code
 
 
+@pytest.mark.ci
 @pytest.mark.skipif(not Path("/proc/self/task").exists(), reason="needs Linux's /proc")
 @pytest.mark.parametrize("command", ["verify", "simulate"])
 @pytest.mark.parametrize("to_all", [False, True], ids=["to the command", "to all, as ^C"])

@@ -274,6 +274,7 @@ def test_an_upgrade_cannot_declare_an_infinite_sum():
     assert (refused.code, "infinitely many" in refused.err) == (2, True)
 
 
+@pytest.mark.ci
 def test_a_rolling_upgrade_cannot_take_an_earlier_one_for_a_stop(monkeypatch):
     versions = ("--from", "first.accord", "--from", "second.accord", "--mode", "rolling")
     Path("first.accord").write_text(ONCE)

@@ -152,6 +152,7 @@ REFUTED = {
 }
 
 
+@pytest.mark.default_cases("a large least value", "the third value", "two parameters")
 @pytest.mark.parametrize("name", REFUTED)
 def test_a_wrong_liveness_property_is_refuted_with_a_cold_and_a_warm_cache(name):
     for _ in range(2):
@@ -282,6 +283,7 @@ def test_possible_warns_where_lost_messages_block_it(text, warned):
     assert ("warning" in run("verify", "spec.accord").out.splitlines()[-1]) == warned
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("name", "warned"), [("prevote_broken", True), ("prevote_fixed", False)])
 def test_an_election_that_one_lost_message_blocks(name, warned):
     _, claim = claim_of(spec(name), "--only=gets_a_leader", "--size=Node=2")
@@ -408,6 +410,7 @@ def test_instances_reach_the_thresholds_of_the_spec(name, claim):
     assert claim_of(f"{text}{claim}\n")[0] == 1
 
 
+@pytest.mark.ci
 def test_linearizability_needs_an_answer_to_each_request():
     told = run("verify", str(SPECS / "reads_need_four.accord"))
     assert (told.code, "no `R` is answered" in " ".join(told.out.split())) == (3, True)

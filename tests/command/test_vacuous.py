@@ -55,6 +55,7 @@ def test_the_editor_shows_vacuity():
     assert verdicts(report)["one"].title == "proved, but see the first line"
 
 
+@pytest.mark.ci
 def test_one_selected_pytest_item_fails_on_a_vacuous_spec():
     Path("contra.accord").write_text(CONTRA.read_text())
     command = [sys.executable, "-m", "pytest", "--accordant", "contra.accord::one"]

@@ -152,6 +152,7 @@ def test_a_verdict_says_on_what_it_rests() -> None:
     assert "The proof takes it that what the spec assumes is so: see its line 29, 33, 37." in module
 
 
+@pytest.mark.ci
 def test_delays_that_contradict_what_is_assumed(work: Path) -> None:
     wrong = SPECS / "jobs_wrong_delays.accord"
     result = run("verify", wrong)
@@ -408,6 +409,7 @@ def test_each_execution_is_told_once(work: Path) -> None:
     assert "never_goes and not_alone are violated by this execution" in only
 
 
+@pytest.mark.ci
 def test_a_fact_is_asked_for_where_no_invariant_helps() -> None:
     told = run("verify", SPECS / "seats_not_provable.accord", "--search", "2").out
     assert "The proof needs a `fact` about these quorums." in told

@@ -137,6 +137,7 @@ def test_bad_input(content: str | bytes, options: str, message: str) -> None:
     assert message in result.err
 
 
+@pytest.mark.ci
 def test_a_mapped_last_line_that_may_be_cut_is_not_rejected() -> None:
     Path("m.py").write_text(
         "def f(line, path):\n"

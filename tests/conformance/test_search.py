@@ -185,6 +185,7 @@ def test_an_unlogged_restart_is_searched_for_unless_restarts_are_logged(spec) ->
     assert verdict(log + log[2:], forgetful, logged="restart") == ("deviates", 7)
 
 
+@pytest.mark.ci
 def test_a_whole_protocol_is_inferred_from_an_output() -> None:
     log = [{"node": "l", "event": "Decided", "value": "v"}]
     result = accordant.check_log(log, spec=PAXOS, nodes="Acceptor=3")

@@ -112,6 +112,7 @@ def test_sigkill_after_every_call_to_the_database_or_the_system(
     assert seen.keys() == {(-signal.SIGKILL, "old"), (-signal.SIGKILL, "new"), (0, "new")}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("killed", [True, False], ids=["killed", "refused"])
 def test_a_write_fails_anywhere_in_the_transaction(
     ledger: Any, tmp_path: Path, killed: bool

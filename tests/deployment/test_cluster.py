@@ -35,6 +35,7 @@ class Interrupted(Exception):
     pass
 
 
+@pytest.mark.ci
 def test_a_rolling_upgrade_is_resumed_and_rolled_back(ledger: Any, tmp_path: Path) -> None:
     old, new = ledger.old, ledger.new
 
@@ -135,6 +136,7 @@ CHECKED = edited(
 """Of its new claims, one fails on s1 alone, one holds, and one fails only across nodes."""
 
 
+@pytest.mark.ci
 def test_the_override_checks_the_stored_state(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -199,6 +201,7 @@ def test_torture_upgrades_during_the_run(
     assert (result["trace"], result["faults"]["upgrade"], code) == ("conforms", 1, 0)
 
 
+@pytest.mark.ci
 def test_a_cluster_whose_members_have_changed(tmp_path: Path) -> None:
     old = build(tmp_path, "old", ORDERS)
     text = edited(ORDERS, ("100 to 200", "100 to 200\n    durable extra: bool"))

@@ -34,6 +34,7 @@ VALUES = st.recursive(
 )
 
 
+@pytest.mark.ci
 @settings(max_examples=100, deadline=None)
 @given(VALUES)
 def test_values_come_back_as_they_were(value):

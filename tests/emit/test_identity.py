@@ -172,6 +172,9 @@ def test_a_new_field_counts_unless_it_has_its_default(monkeypatch):
     assert spec_hash(grown(**fields, new=True)) != hashed(SPEC)
 
 
+@pytest.mark.default_cases(
+    "specs/raft_election.accord", "specs/reliable_broadcast.accord", "specs/shard_transfer.accord"
+)
 @pytest.mark.parametrize("path", PINNED)
 def test_hashes_are_pinned(path):
     compiled = compile_spec(path)
@@ -197,6 +200,7 @@ def test_the_pins_cover_every_kind_of_node():
     assert kinds - set(re.findall(r"(\w+)\(", text)) == never_code
 
 
+@pytest.mark.ci
 def test_the_hash_seed_does_not_matter():
     program = (
         "from accordant.emit.identity import spec_hash; from tests.compiling import compile_spec;"

@@ -39,6 +39,7 @@ def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
+@pytest.mark.ci
 def test_ruff_formats_nothing_anew(directory: Path) -> None:
     run(TOOLS / "ruff", "format", "--diff", "--config", ROOT / "pyproject.toml", directory)
 
@@ -77,6 +78,7 @@ def test_ruff_finds_nothing(directory: Path) -> None:
     run(TOOLS / "ruff", "check", "--config", config, "--ignore", "RUF", directory)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("pattern", ["all_*.py", pytest.param("*.py", marks=pytest.mark.ci)])
 def test_mypy_strict_finds_nothing(pattern: str, directory: Path, tmp_path: Path) -> None:
     modules = sorted(directory.glob(pattern))
@@ -92,6 +94,7 @@ def test_mypy_strict_finds_nothing(pattern: str, directory: Path, tmp_path: Path
     )
 
 
+@pytest.mark.ci
 def test_the_same_bytes_for_every_hash_seed_and_directory(tmp_path: Path) -> None:
     spec = "tests/specs/all_constructs.accord"
     program = (

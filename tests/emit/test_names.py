@@ -110,6 +110,7 @@ role {18}:
 """
 
 
+@pytest.mark.ci
 @settings(max_examples=examples(20), deadline=None, derandomize=True)
 @given(words_of_a_spec)
 def test_any_names_make_a_module_that_works(words: list[str]) -> None:

@@ -68,11 +68,11 @@ def check(first: int, count: int, seeds: range) -> None:
         assert not list(mismatches(built, seeds)), f"spec {seed}:\n{text}"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "first",
     [0, 1000, 50_000, WITH_INTEGERS, WITH_ROUTINES, WITH_SHORT_FORMS, WITH_DATA, WITH_SYSTEMS],
 )
-@pytest.mark.default_cases("0", "200000", "500000")
 def test_code_takes_the_steps_of_its_model(first: int) -> None:
     check(first, 12, range(2))
 

@@ -137,11 +137,13 @@ def check_executions(first: int, count: int) -> int:
     return ran
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("first", [100, 3000])
 def test_what_is_proved_holds(first: int) -> None:
     check_proofs(first, 6, limit=100)
 
 
+@pytest.mark.ci
 def test_executions_run_on_the_code() -> None:
     assert check_executions(0, 3)
 

@@ -25,6 +25,11 @@ def test_every_protocol_has_one() -> None:
     assert [path for path in SPECS.glob("*.accord") if not SCENARIOS[path]] == []
 
 
+@pytest.mark.default_cases(
+    "paxos-a_vote_binds_those_who_come_later",
+    "reliable_broadcast-a_value_arrives",
+    "reliable_broadcast-two_faces",
+)
 @pytest.mark.parametrize(
     ("path", "name"),
     [
@@ -32,15 +37,6 @@ def test_every_protocol_has_one() -> None:
         for path, names in SCENARIOS.items()
         for name in names
     ],
-)
-@pytest.mark.default_cases(
-    "paxos-*",
-    "two_phase_commit-*",
-    "reliable_broadcast*",
-    "timed_lease-*",
-    "causal_broadcast-*",
-    "money_transfer-*",
-    "raft-a_command_is_applied",
 )
 def test_it_happens_on_the_generated_code(path: Path, name: str) -> None:
     code, model = module(path), compiled(path).model

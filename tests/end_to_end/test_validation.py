@@ -17,6 +17,7 @@ def checks_of(text):
     return validate(module, compiled.protocol, compiled.model).checks
 
 
+@pytest.mark.default_cases("1000-5")
 @pytest.mark.parametrize(
     ("first", "count"),
     [

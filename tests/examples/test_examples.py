@@ -48,6 +48,7 @@ def processes_with(text: str) -> list[str]:
 # --- as they should be -----------------------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_the_banks_keep_the_sum(tmp_path: Path) -> None:
     small = ["--transfers", "40", "--kills", "3", "--banks", "2", "--clients", "4"]
     printed = example("bank.py", *small, temporary=tmp_path / "tmp")
@@ -58,6 +59,7 @@ def test_the_banks_keep_the_sum(tmp_path: Path) -> None:
     assert "no transfer is half done" in printed
 
 
+@pytest.mark.ci
 def test_words_are_counted_as_in_a_sequential_run(tmp_path: Path) -> None:
     text = tmp_path / "text"
     text.mkdir()
@@ -71,6 +73,7 @@ def test_words_are_counted_as_in_a_sequential_run(tmp_path: Path) -> None:
     assert "count and index are those of a sequential run" in printed
 
 
+@pytest.mark.ci
 def test_no_write_to_a_moving_shard_is_lost(tmp_path: Path) -> None:
     small = ["--seconds", "3", "--kills", "2", "--servers", "2", "--clients", "3"]
     printed = example("shards.py", *small, temporary=tmp_path / "tmp")
@@ -99,6 +102,7 @@ def test_a_bank_that_forgets_is_found_out(mistake: str) -> None:
     assert outcome.problems
 
 
+@pytest.mark.ci
 def test_a_reduce_of_all_attempts_is_found_out() -> None:
     options = wordcount.Options(splits=4, partitions=1, workers=1, kills=1)
     where = {"w1": ("left",)}

@@ -109,6 +109,7 @@ def test_a_later_handler_has_to_wait_for_ever(first: str) -> None:
     assert status_of(handlers + text) != "happens"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("text", "wrong"),
     [

@@ -98,6 +98,7 @@ def compare(kind, seeds):
     return flips
 
 
+@pytest.mark.default_cases("integers")
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_formula_that_becomes_false_is_found(kind):
     assert compare(kind, range(200 if kind == "plain" else 40)) > 5

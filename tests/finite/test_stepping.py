@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from random import Random
 from typing import Never
 
+import pytest
 from accordant.finite.evaluate import carrier
 from accordant.finite.indexes import Indexes
 from accordant.finite.stepping import Change, Guard, Updates
@@ -60,6 +61,7 @@ def differences(before: Structure, after: Structure) -> dict[Symbol, Change]:
     return found
 
 
+@pytest.mark.ci
 @settings(derandomize=True, deadline=None, max_examples=examples(100))
 @given(st.randoms(use_true_random=False))
 def test_updates_agree_with_recomputing_every_row(rng: Random) -> None:

@@ -65,17 +65,10 @@ def test_it_is_refuted_with_all_that_is_said_of_it(case: Case, proofs: Path) -> 
     refuted_on_the_code(case, result_on(compiled(case.path).model, case.breaks, proofs).execution)
 
 
-@pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 @pytest.mark.default_cases(
-    "paxos_half_quorum",
-    "two_phase_commit_*",
-    "linearizable_register_*",
-    "money_transfer_*",
-    "timed_lease_*",
-    "reliable_broadcast_*",
-    "causal_broadcast_*",
-    "raft_no_up_to_date_check",
+    "money_transfer_credits_twice", "raft_no_up_to_date_check", "reliable_broadcast_minority"
 )
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 def test_it_is_refuted_by_an_execution_of_the_code(case: Case, proofs: Path) -> None:
     model = compiled(case.path).model
     if case.long:

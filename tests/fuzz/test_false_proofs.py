@@ -13,7 +13,7 @@ from tests.fuzz.opinions import Comparison, Outcome, examine
 from tests.fuzz.run import main, totals
 
 
-@pytest.mark.default_cases("0-15")
+@pytest.mark.ci
 @pytest.mark.parametrize(("first", "count"), [(0, 15), (5800, 75), (6175, 75)])
 def test_the_engines_agree(first, count):
     outcomes = [examine(seed) for seed in range(first, first + count)]

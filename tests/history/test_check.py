@@ -120,6 +120,7 @@ def test_known_histories(name: str, since: int) -> None:
     assert has_order(MODEL, operations) == right
 
 
+@pytest.mark.ci
 @given(histories(), st.sampled_from((0, SINCE_1970)))
 @settings(max_examples=400, deadline=None)
 def test_agrees_with_trying_every_order(operations: list[Operation], since: int) -> None:

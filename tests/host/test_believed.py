@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
 from accordant_runtime import create_data
 from accordant_runtime.host.certificates import make_authority, make_node
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig, read_config
@@ -40,6 +41,7 @@ def judged(directory: Path, lie: str) -> AbstractContextManager[dict[str, Proces
     return nodes(directory, modules, dict.fromkeys(config.nodes, config))
 
 
+@pytest.mark.ci
 def test_a_faulty_node_cannot_speak_as_another_role(tmp_path: Path) -> None:
     with judged(tmp_path, "broadcast(self.cluster.node, Verdict(Round(7)))") as found:
         connected(found)
@@ -130,6 +132,7 @@ def reordered(config: ClusterConfig) -> ClusterConfig:
     return replace(config, nodes=dict(reversed(list(config.nodes.items()))))
 
 
+@pytest.mark.ci
 def test_the_order_of_lines_in_the_cluster_file_means_nothing(tmp_path: Path) -> None:
     config, sockets = configure(HEIRS, {"Server": 2})
     for socket in sockets.values():
@@ -143,6 +146,7 @@ def test_the_order_of_lines_in_the_cluster_file_means_nothing(tmp_path: Path) ->
             assert leader(again["s1"]) == "s1"
 
 
+@pytest.mark.ci
 def test_data_from_before_that_rule_keeps_its_meaning(tmp_path: Path) -> None:
     """Such data does not say who owns `zero`: it was the first node of the cluster file."""
     config, sockets = configure(HEIRS, {"Server": 2})
@@ -175,6 +179,7 @@ def test_data_from_before_that_rule_keeps_its_meaning(tmp_path: Path) -> None:
 # --- numbers -------------------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_a_faulty_node_cannot_take_all_numbers(tmp_path: Path) -> None:
     """It says that it has begun the last round that 63 bits hold; honest nodes go on from there."""
     last = 2**63 - 1

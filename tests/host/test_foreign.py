@@ -41,6 +41,7 @@ async def refused(host: Any, *peers: str) -> None:
     await until(lambda: all(host._peers.refusals.get(peer) == FOREIGN for peer in peers))
 
 
+@pytest.mark.default_cases("r1", "r4")
 @pytest.mark.parametrize("stranger", ["r1", "r2", "r4"])
 def test_a_node_with_another_clusters_addresses_is_refused(tmp_path: Path, stranger: str) -> None:
     async def test(ours: Site, theirs: Site) -> None:

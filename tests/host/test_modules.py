@@ -38,6 +38,7 @@ DELIVERIES = {"Safra": 4}
 CASES = [*MODULES, module_of(ALL_CONSTRUCTS)]
 
 
+@pytest.mark.default_cases("consistent_hashing")
 @pytest.mark.parametrize("module", CASES, ids=[*PATHS, "all_constructs"])
 def test_a_real_cluster(module: Module, tmp_path: Path) -> None:
     run_as_processes_do(run(module, tmp_path))

@@ -449,6 +449,7 @@ async def survive(directory: Path, count: int) -> None:
         await closed(other)
 
 
+@pytest.mark.ci
 def test_malformed_input_changes_nothing(tmp_path: Path) -> None:
     asyncio.run(survive(tmp_path, 2000))
 

@@ -121,6 +121,7 @@ def test_a_log_that_has_no_room_costs_its_lines_alone(tmp_path: Path) -> None:
         assert node.wait() == 0
 
 
+@pytest.mark.ci
 def test_what_was_acknowledged_survives_sigkill(tmp_path: Path) -> None:
     cluster_file(tmp_path)
     trace = tmp_path / "n1.trace"
@@ -262,6 +263,9 @@ def test_a_cluster_file_that_does_not_fit_is_named(tmp_path: Path) -> None:
     assert fails(tmp_path) == (2, f"accordant: {path}: {problem}\n")
 
 
+@pytest.mark.default_cases(
+    "change2-cannot use /dev/null", "change5-cannot import nowhere", "change8---log-level"
+)
 @pytest.mark.parametrize(
     ("change", "text"),
     [

@@ -36,6 +36,7 @@ def assert_proved(one):
     }
 
 
+@pytest.mark.ci
 def test_an_observed_remove_set_with_version_vectors_is_proved():
     assert_proved(compiled("or_set_vectors"))
 
@@ -59,6 +60,7 @@ def test_causal_broadcast_is_proved_after_the_other_search_has_had_its_time():
     assert_proved(bare(ROOT / "specs/causal_broadcast.accord"))
 
 
+@pytest.mark.ci
 def test_a_merge_that_revives_removed_elements_is_not_proved():
     found = infer(
         compiled("or_set_vectors", " where d.number > clock[d.origin]", " where true").model

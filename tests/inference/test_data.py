@@ -49,6 +49,7 @@ def bodies(found):
     return [" ".join(d.text.split(":", 1)[1].split()) for d in found.invariants]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.ci] * (name in SLOW)) for name in PATHS]
 )
@@ -236,6 +237,7 @@ def round_trip(text, count=30):
     )
 
 
+@pytest.mark.default_cases("clocks")
 @pytest.mark.parametrize("name", ["clocks", "entries", "locks", "operations", "shelves"])
 def test_printed_invariants_compile_and_mean_the_same(name):
     assert round_trip(PATHS[name].read_text()) == {True, False}

@@ -54,8 +54,8 @@ def statuses(one, found, only=()):
 # --- proofs -------------------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", NAMES)
-@pytest.mark.default_cases("bank", "limiter", "quota")
 def test_it_is_proved_from_safety_alone(name):
     one = compiled(text_of(name))
     found = infer(one.model)
@@ -82,6 +82,7 @@ safety counted: Meter.pings >= 0
     assert statuses(one, found) == {"proved"}
 
 
+@pytest.mark.ci
 def test_the_bank_gets_the_two_lemmas_that_it_needs():
     found = find(compiled(text_of("bank")).model)
     assert sorted(d.text.splitlines()[-1].strip() for d in found.invariants) == [
@@ -90,6 +91,7 @@ def test_the_bank_gets_the_two_lemmas_that_it_needs():
     ]
 
 
+@pytest.mark.ci
 def test_a_false_property_is_named_and_the_others_are_proved():
     flawed = text_of("bank") + "safety nobody_is_rich: forall b: Branch: b.balance < 5\n"
     one = compiled(flawed)
@@ -111,6 +113,7 @@ safety {}
 """
 
 
+@pytest.mark.ci
 def test_what_holds_only_in_the_samples_is_not_proved():
     found = find(compiled(LONG.format("no_round: Clock.rounds = 0")).model)
     assert (found.complete, found.proved) == (False, ())
@@ -118,6 +121,7 @@ def test_what_holds_only_in_the_samples_is_not_proved():
     assert found.open.step.action.name == "Clock.on_request_tick"
 
 
+@pytest.mark.ci
 def test_proofs_that_assumed_an_open_assertion_do_not_count():
     text = LONG.format("no_round: Clock.rounds = 0").replace(
         "        if ticks", "        assert ticks <= 50000\n        if ticks"
@@ -145,8 +149,8 @@ safety bounded: Clock.seen <= 200000
     assert statuses(one, found) == {"proved"}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("seed", range(6))
-@pytest.mark.default_cases("4")
 def test_random_specs_get_invariants_that_the_verifier_accepts(seed):
     one = compiled(next(specs(WITH_INTEGERS + seed, asserts=bool(seed % 2)))[1])
     found = find(one.model, Options(seconds=20.0))
@@ -231,20 +235,24 @@ def printed_truths(one, candidates, states, random, scrambled):
     return truths
 
 
+@pytest.mark.default_cases("semaphore")
 @pytest.mark.parametrize("name", ["bank", "pn_counter", "semaphore", "stock", "window"])
 def test_printed_invariants_compile_and_mean_the_same(name):
     assert round_trip(text_of(name)) == {True, False}
 
 
+@pytest.mark.ci
 def test_round_trip_with_integers_in_every_position():
     assert round_trip((ROOT / "tests/emit/specs/integers.accord").read_text()) == {True, False}
 
 
+@pytest.mark.default_cases("1")
 @pytest.mark.parametrize("seed", [0, 1, 13, 100_006, 200_008])
 def test_round_trip_of_random_specs(seed):
     assert round_trip(next(specs(WITH_INTEGERS + seed))[1], 20)
 
 
+@pytest.mark.ci
 def test_round_trip_with_faulty_nodes_and_shadowed_functions():
     text = """protocol Odd
 parameter f

@@ -21,6 +21,7 @@ QUICK = {
 FILES = [path.stem for path in sorted((ROOT / "tests/inference/protocols").glob("*.accord"))]
 
 
+@pytest.mark.default_cases("first_committer", "handover")
 @pytest.mark.parametrize(
     "name",
     [name if name in QUICK else pytest.param(name, marks=pytest.mark.ci) for name in FILES],

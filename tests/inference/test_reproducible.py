@@ -31,6 +31,7 @@ print(*(one.text for one in found.invariants))
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "name",
     [

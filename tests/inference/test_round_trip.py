@@ -55,8 +55,8 @@ def round_trip(text):
             )
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("seed", [0, 1, 6, 14, 23, 26])
-@pytest.mark.default_cases("0", "6")
 def test_random_specs(seed):
     round_trip(next(specs(seed))[1])
 
@@ -83,6 +83,7 @@ possible what_hello_means: p
 """
 
 
+@pytest.mark.ci
 def test_printed_names_avoid_those_of_the_spec():
     round_trip(SHORT_NAMES)
     one = compile_source(Source("short.accord", SHORT_NAMES))

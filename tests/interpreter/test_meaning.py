@@ -122,6 +122,7 @@ def test_the_prover_agrees_on_a_true_claim(name):
     assert verified(HOLDS[name])[1].status == "proved"
 
 
+@pytest.mark.default_cases("byzantine", "index", "pick and ask")
 @pytest.mark.parametrize("name", FAILS)
 def test_a_counterexample_is_confirmed(name):
     result = interpret(*verified(FAILS[name]))
@@ -144,6 +145,7 @@ def test_a_false_counterexample_is_contradicted():
     assert answer.status == "contradicted"
 
 
+@pytest.mark.ci
 def test_an_index_in_an_assertion_is_no_disagreement():
     text = ONE + "    xs: list int\n    on request Go(x): assert not (xs[x] = 3) or xs != []"
     assert interpret(*verified(text)).disagreement is None

@@ -110,6 +110,7 @@ def test_a_watched_key_that_changes_stops_the_transaction(client: Any) -> None:
         assert pipeline.execute() == [True]
 
 
+@pytest.mark.ci
 def test_every_node_answers_with_the_latest(nodes: Nodes) -> None:
     clients = [connect(port=nodes.port(id)) for id in NODES]
     for number in range(30):
@@ -151,6 +152,7 @@ def test_an_asynchronous_pipeline(nodes: Nodes) -> None:
     assert asyncio.run(work()) == [True, 2, b"2"]
 
 
+@pytest.mark.ci
 def test_who_asks_for_too_much_is_told_and_others_are_answered(nodes: Nodes) -> None:
     follower = nodes.followers()[0]
 
@@ -227,6 +229,7 @@ def test_after_a_leader_is_killed_the_next_write_comes_soon(tmp_path: Path) -> N
             assert client.get("a") == b"3"
 
 
+@pytest.mark.ci
 def test_without_a_majority_clients_are_told(tmp_path: Path) -> None:
     with Nodes(tmp_path, Options(patience=0.6)) as nodes:
         follower, other = nodes.followers()

@@ -32,6 +32,7 @@ def run(engine: Engine, program: list[Line], passing: list[int]) -> list[bytes]:
     return replies
 
 
+@pytest.mark.ci
 @settings(deadline=None)
 @given(programs, programs, programs, PASSING, st.integers(0, 2))
 def test_a_restored_machine_answers_as_the_one_that_went_on(

@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 from typing import Any
 
+import pytest
 from accordant_runtime.cluster.plan import Layout
 from accordant_runtime.cluster.replacement import replace
 from accordant_runtime.host.config import dump_config
@@ -15,6 +16,7 @@ from tests.kv.clusters import MODULE, Nodes
 from tests.manual import blocks
 
 
+@pytest.mark.ci
 def test_what_is_left_of_a_cluster_moves_to_a_new_one(tmp_path: Path) -> None:
     program: dict[str, Any] = {}
     (text,) = blocks("docs/kv.md", "python")

@@ -106,6 +106,7 @@ def simulated(folder: Path, text: str) -> api.SimulateResult:
     return api.simulate(built.path, seeds=3, jobs=1, safety_only=True)
 
 
+@pytest.mark.default_cases("tickets")
 @pytest.mark.parametrize("name", ["key_value", "counter", "queue", "tickets"])
 def test_simulated_histories_of_other_objects(name: str, tmp_path: Path) -> None:
     result = simulated(tmp_path, (SPECS / f"{name}.accord").read_text("utf-8"))

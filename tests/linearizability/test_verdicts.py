@@ -80,6 +80,7 @@ def test_without_marks_it_holds_in_named_instances(tmp_path: Path, proofs: Path)
     assert accordant.build(tmp_path / "spec.accord", output=tmp_path, cache=proofs).proved
 
 
+@pytest.mark.ci
 def test_marks_prove_it_with_inferred_invariants(tmp_path: Path, proofs: Path) -> None:
     result, entry = verified(saved(tmp_path, MARKED), proofs)
     assert (result.status, entry["status"]) == ("proved", "proved")
@@ -89,6 +90,7 @@ def test_marks_prove_it_with_inferred_invariants(tmp_path: Path, proofs: Path) -
     assert "linearization points" in result.html()
 
 
+@pytest.mark.ci
 def test_marks_without_their_invariant_do_not_pass(tmp_path: Path, proofs: Path) -> None:
     result, entry = verified(saved(tmp_path, MARKED), proofs, infer=False, search=20)
     assert (result.status, entry["status"]) == ("not inductive", "holds")
@@ -96,6 +98,7 @@ def test_marks_without_their_invariant_do_not_pass(tmp_path: Path, proofs: Path)
     assert "<failure" in result.junit()
 
 
+@pytest.mark.ci
 def test_a_missing_mark_falls_back_on_model_checking(tmp_path: Path, proofs: Path) -> None:
     spec = saved(tmp_path, LOCAL.replace(READ, f"        linearize\n{READ}"))
     result, entry = verified(spec, proofs)
@@ -107,6 +110,7 @@ def test_a_missing_mark_falls_back_on_model_checking(tmp_path: Path, proofs: Pat
     assert accordant.build(spec, output=tmp_path, cache=proofs).status == "written"
 
 
+@pytest.mark.default_cases("unmarked")
 @pytest.mark.parametrize("text", [LOCAL, MARKED], ids=["unmarked", "marked"])
 def test_a_write_that_a_crash_loses_refutes_it(text: str, tmp_path: Path, proofs: Path) -> None:
     spec = saved(tmp_path, text.replace("durable value", "value"))
@@ -218,6 +222,7 @@ def test_a_module_lists_the_assumption_about_identifiers() -> None:
     assert f"see its line {claim.span.line}." in emit(protocol, spec_path="kv.accord", proved=True)
 
 
+@pytest.mark.ci
 def test_a_violation_with_optional_fields_is_replayed(tmp_path: Path, proofs: Path) -> None:
     """Each option is a case for the evaluator, which must not compile every combination."""
     text = """protocol Swapping
@@ -252,6 +257,7 @@ def test_explore_limits_the_operations(tmp_path: Path) -> None:
         accordant.explore(spec, size={"operations": 6})
 
 
+@pytest.mark.default_cases("queue")
 @pytest.mark.parametrize("name", ["key_value", "queue"])
 def test_other_objects_are_proved(name: str, proofs: Path) -> None:
     result, entry = verified(SPECS / f"{name}.accord", proofs, infer=False)

@@ -140,6 +140,7 @@ def test_reliable_links_alone_add_no_state() -> None:
     assert [(link.order, link.reliable) for link in reliable.links] == [("any", True)] * 2
 
 
+@pytest.mark.ci
 def test_runs_with_every_kind_of_field_and_send_conform(tmp_path: Path) -> None:
     built = accordant.build(SPECS / "shapes.accord", output=tmp_path, unproved=True)
     assert accordant.simulate(built.path, seeds=5, jobs=1).violation is None

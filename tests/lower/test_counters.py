@@ -41,6 +41,7 @@ def test_offsets_are_exact_in_a_truncated_instance(sign: str) -> None:
             assert evaluate(claim.after, structure, given) == expected, (a, b, i, j)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("sign", OPERATORS)
 def test_formulas_compare_with_the_extremes_of_sets(sign: str) -> None:
     sides = {"i": lambda i, j: i}

@@ -53,6 +53,7 @@ def test_what_is_evaluated_before_a_decision_is_checked_though_the_step_is_refus
     assert unproved(handler(text)) == {check.assertions[0].name}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "text",
     [
@@ -126,6 +127,7 @@ role Node:
 """
 
 
+@pytest.mark.ci
 def test_options_and_unions_stay_first_order_and_their_padding_is_invisible():
     model = model_of(
         NESTED

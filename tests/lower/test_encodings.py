@@ -59,6 +59,7 @@ def forced(monkeypatch):
     monkeypatch.setattr(storage, "SPLIT_OPTIONS", 0)
 
 
+@pytest.mark.default_cases("options", "set", "toggle")
 @pytest.mark.parametrize("kind", KINDS)
 def test_sizes_are_linear_or_quadratic(kind):
     factor = 4 if kind in ("entry", "option") else 2  # each read goes through all earlier writes
@@ -115,6 +116,7 @@ def test_a_shared_subterm_is_relevant_only_to_what_uses_it():
     assert symbols["Node.c0"] in relevant(model, [symbols["Node.x"]])
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("kind", "right", "wrong"), [("max", "c7 > x", "c7 < x"), ("options", "if f0", "if f1")]
 )
@@ -148,6 +150,7 @@ def test_tags_keep_the_number_of_states(monkeypatch):
     assert states() == 13**2
 
 
+@pytest.mark.ci
 def test_code_and_proofs_agree_with_the_encodings(forced):
     test_code_is_model.check(0, 8, range(1))
     test_code_is_model.check(WITH_DATA, 4, range(1))

@@ -30,6 +30,7 @@ def written(folder: Path, text: str, name: str = "spec.accord") -> Path:
     return folder / name
 
 
+@pytest.mark.ci
 def test_the_prover_knows_that_the_body_implies_the_history():
     assert accordant.verify(LEADERS, jobs=1, cache=False, infer=False).status == "proved"
 
@@ -58,6 +59,7 @@ def test_a_history_outlasts_its_body(tmp_path: Path, claim: str):
     assert accordant.explore(spec, time=30).status == "refuted"
 
 
+@pytest.mark.ci
 def test_the_code_has_no_histories_and_its_runs_are_checked(tmp_path: Path):
     assert accordant.build(LEADERS, output=tmp_path, jobs=1, cache=False).ok
     module = tmp_path / "leaders.py"
@@ -127,6 +129,7 @@ def test_a_found_name_cannot_change_what_the_spec_says(name: str):
         extended(compiled(), [Declaration(name, f"definition {name}(n: int):\n    true\n")])
 
 
+@pytest.mark.ci
 def test_an_upgrade_is_proved_with_histories(tmp_path: Path):
     old = written(tmp_path, TEXT, "old.accord")
     new = written(tmp_path, TEXT.replace("    timer elect", "    count: int\n    timer elect"))

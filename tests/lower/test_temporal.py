@@ -41,6 +41,7 @@ def written(folder: Path, text: str) -> Path:
     return folder / "spec.accord"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("first", "second", "claim", "holds"),
     [
@@ -84,10 +85,12 @@ def test_the_meaning_of_a_claim(
     assert accordant.verify(spec, jobs=1).status == ("proved" if holds else "refuted")
 
 
+@pytest.mark.ci
 def test_the_shop_is_proved_from_safety_alone() -> None:
     assert accordant.verify(SHOP, jobs=1).status == "proved"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("variable", "claim"),
     [("done", "shipped_once"), ("takings", "takings_grow"), ("ledger", "ledger_grows")],
@@ -113,6 +116,7 @@ def test_the_properties_do_not_change_the_protocol(tmp_path: Path) -> None:
     assert len({accordant.load(one.path).SPEC_SHA256 for one in built}) == 1
 
 
+@pytest.mark.ci
 def test_the_new_words_are_still_names(tmp_path: Path) -> None:
     text = """\
 protocol Names

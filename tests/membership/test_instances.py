@@ -100,6 +100,7 @@ def test_a_large_structure_lists_no_quorum() -> None:
         assert "listed" not in vars(structure.carriers[Sort("Majority of a set")])
 
 
+@pytest.mark.ci
 def test_a_run_of_nine_nodes_conforms_without_listing_quorums(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

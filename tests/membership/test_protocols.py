@@ -28,6 +28,7 @@ def test_joint_consensus_is_proved() -> None:
     assert verify(model_of(JOINT), VerifyOptions()).status == "proved"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("sign", "status"), [(">", "proved"), (">=", "refuted")])
 def test_a_fact_about_the_size_of_a_set_applies_to_a_variable(sign: str, status: str) -> None:
     text = (SPECS / "large_enough.accord").read_text()
@@ -42,6 +43,7 @@ def test_an_initial_value_can_name_the_node() -> None:
     assert verify(model_of(wrong), VerifyOptions()).status == "refuted"
 
 
+@pytest.mark.ci
 def test_switching_at_once_is_refuted_by_an_execution() -> None:
     joint = "before and (not joint or votes includes Majority of after)"
     assert joint in JOINT
@@ -117,6 +119,7 @@ def test_it_is_proved_from_its_safety_property_alone(name: str, tmp_path: Path) 
     assert infer(tmp_path / "spec.accord", jobs=1, cache=False).status == "proved"
 
 
+@pytest.mark.ci
 def test_added_nodes_take_over_from_the_only_founder(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module

@@ -13,6 +13,7 @@ import pytest
 from tests.mixed.versions import ORDERS, ORDERS_2, build, on_fifo
 
 
+@pytest.mark.default_cases("simulator-str-rolling")
 @pytest.mark.parametrize(
     ("links", "proved"),
     [(str, "rolling"), pytest.param(on_fifo, "rolling", marks=pytest.mark.slow), (on_fifo, "stop")],

@@ -37,6 +37,7 @@ PAUSING = tuple(
 )
 
 
+@pytest.mark.default_cases("pausing")
 @pytest.mark.parametrize(
     ("old", "new", "mode"),
     [
@@ -73,6 +74,7 @@ def test_a_wrong_conversion_is_a_mismatch(
     assert {(v.kind, v.name) for v in runs(mixed, 12)[1]} == {("mismatch", where)}
 
 
+@pytest.mark.ci
 def test_a_forgotten_migration_shrinks_and_replays(tmp_path: Path) -> None:
     old, new = write(tmp_path, versions.ELECTION, versions.FORGETFUL)
     saved, nodes = tmp_path / "violation.json", {"Voter": 1, "Candidate": 2}
@@ -100,6 +102,7 @@ def test_a_counterexample_of_verify_replays(tmp_path: Path) -> None:
     assert "Upgrade" in result.html()
 
 
+@pytest.mark.ci
 def test_the_mode_is_what_the_module_says_was_proved(tmp_path: Path) -> None:
     old, new = build(tmp_path, ORDERS, ORDERS_2, "stop")
     result = accordant.simulate(new, previous=old, seeds=2, steps=50, jobs=1)

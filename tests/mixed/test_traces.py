@@ -93,6 +93,7 @@ def checked(directory: Path, **options: Any) -> Any:
     return accordant.check_trace(directory, spec=new, previous=old, **options)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("properties", ["never", 1])
 @pytest.mark.parametrize(
     ("old", "new", "mode"),
@@ -119,6 +120,7 @@ def rewrite(path: Path, change: Callable[[dict[str, Any]], object]) -> None:
     path.write_text("".join(json.dumps(line) + "\n" for line in lines))
 
 
+@pytest.mark.ci
 def test_a_message_that_was_converted_wrongly_deviates(tmp_path: Path) -> None:
     record(tmp_path, ORDERS, ORDERS_2, "rolling", 1)
 
@@ -131,6 +133,7 @@ def test_a_message_that_was_converted_wrongly_deviates(tmp_path: Path) -> None:
     assert (result.status, result.data["kind"]) == ("deviates", "causality")
 
 
+@pytest.mark.ci
 def test_every_version_must_be_named(tmp_path: Path) -> None:
     record(tmp_path, ORDERS, ORDERS_2, "rolling", 1)
     with pytest.raises(UsageError, match="--from"):

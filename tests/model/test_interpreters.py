@@ -330,16 +330,19 @@ WITH_LISTS = {python: 60, native: 3}
 """The same for formulas with lists and maps."""
 
 
+@pytest.mark.default_cases("smt_rules")
 @pytest.mark.parametrize("interpreter", INTERPRETERS)
 def test_it_agrees_with_the_reference_evaluator(interpreter) -> None:
     _compare(interpreter, INTERPRETERS[interpreter], integers=False)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("interpreter", WITH_INTEGERS)
 def test_it_agrees_on_integers(interpreter) -> None:
     _compare(interpreter, WITH_INTEGERS[interpreter], integers=True)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("interpreter", WITH_LISTS)
 def test_it_agrees_on_lists_and_maps(interpreter) -> None:
     _compare(interpreter, WITH_LISTS[interpreter], integers=True, lists=True)

@@ -46,6 +46,7 @@ BUGS = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.skipif(not shutil.which("node"), reason="needs Node.js; .ci/manual never skips it")
 @pytest.mark.usefixtures("no_scenarios")
 def test_one_participant_passes():

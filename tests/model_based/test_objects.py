@@ -27,6 +27,7 @@ def commit(code, **options):
     return accordant.simulate("two_phase_commit", play={"Participant": code}, **options)
 
 
+@pytest.mark.ci
 def test_a_correct_participant_reaches_every_branch():
     result = commit(f"{EXAMPLE}:Participant")
     assert result.status == "no violation", result.text
@@ -34,6 +35,7 @@ def test_a_correct_participant_reaches_every_branch():
     assert (result.data["branches"], result.data["unreached"]) == (11, [])
 
 
+@pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
 def test_branches_that_were_not_reached_are_named():
     result = commit(Participant, faults="none", steps=30)
@@ -82,6 +84,7 @@ class Hangs(Participant):
             pass
 
 
+@pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
 @pytest.mark.parametrize(
     ("code", "complaint", "length"),
@@ -107,6 +110,7 @@ def test_a_bug_is_found_shrunk_and_replayed(code, complaint, length, tmp_path, c
     assert "violation" in result.html()
 
 
+@pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
 def test_an_object_that_hangs_is_interrupted():
     result = commit(Hangs, play_timeout=0.3, replay=commit(Raises).schedule)
@@ -114,6 +118,7 @@ def test_an_object_that_hangs_is_interrupted():
     assert "in finish" in result.violation.detail
 
 
+@pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
 def test_omissions_can_be_allowed_and_still_hide_no_wrong_step():
     for code in (NoTimers, IgnoresEarlyAborts):
@@ -121,6 +126,7 @@ def test_omissions_can_be_allowed_and_still_hide_no_wrong_step():
     assert commit(VotesBeforeSaving, allow_omissions=True).status == "violation"
 
 
+@pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
 def test_a_failure_that_does_not_recur_still_fails():
     calls = count()
@@ -194,6 +200,7 @@ def test_a_search_that_runs_out_is_unknown(tickets, monkeypatch):
 # --- other specs ---------------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_the_counterexample_of_a_flawed_spec_is_run(tmp_path):
     spec = tmp_path / "hasty.accord"
     text = (ROOT / "specs" / "two_phase_commit.accord").read_text()
@@ -255,6 +262,7 @@ def test_the_fixture_fails_with_the_report(accordant_play):
         accordant_play("two_phase_commit", {"p2": NoTimers}, seeds=1, steps=40)
 
 
+@pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
 def test_the_tests_of_the_manual_pass(accordant_play, accordant_simulator):
     (code,) = blocks("docs/existing-code.md#model-based-testing", "python")

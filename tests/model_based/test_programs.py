@@ -73,6 +73,7 @@ def command(tmp_path):
     eventually(lambda: not any(map(alive, pids.read_text().split())))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("code", "complaint"),
     [
@@ -97,6 +98,7 @@ def test_a_program_that_fails_in_a_step_is_a_violation(command, code, complaint,
     assert "| my last words" in report
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("on", "code", "complaint"),
     [
@@ -111,6 +113,7 @@ def test_a_program_that_never_starts_is_invalid_input(command, on, code, complai
     assert complaint in capsys.readouterr().err
 
 
+@pytest.mark.ci
 def test_a_program_that_hangs_in_a_step_is_a_violation(command, capsys):
     assert main([*command("Prepare", "time.sleep(600)"), "--play-timeout", "3"]) == 1
     assert "did not answer `sync` with `sync_ok` within 3 s" in capsys.readouterr().out
@@ -123,6 +126,7 @@ def test_output_after_the_end_of_a_step_is_reported(command, capsys):
     assert "printed 'late' after `sync_ok`" in capsys.readouterr().out
 
 
+@pytest.mark.default_cases("15")
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_a_signal_ends_the_program_too(command, number, tmp_path):
     hanging = tmp_path / "hanging"

@@ -118,6 +118,7 @@ def test_a_timer_of_an_earlier_step_must_keep_running(play, code):
     assert play(code, allow_omissions=True).ok
 
 
+@pytest.mark.ci
 def test_an_unrelated_private_timer_is_no_pass(play):
     result = play(OnlyMetrics)
     assert (result.status, result.exit_code) == ("unknown", 3)
@@ -146,6 +147,7 @@ def lease(role, delay, **options):
     return accordant.simulate("timed_lease", play=play, seeds=2, steps=80, **options)
 
 
+@pytest.mark.ci
 def test_with_clocks_a_delay_may_be_longer_but_not_shorter():
     assert lease("Server", lambda _: 2000).ok
     assert lease("Server", lambda _: 5000).ok

@@ -27,6 +27,7 @@ from tests.inference.specimens import ALARM, written
 SPEC = "specs/flawed/one_phase_paxos.accord"
 
 
+@pytest.mark.ci
 def test_its_executions_are_those_of_the_model() -> None:
     model = compile_spec(SPEC).model.without_scenarios
     with Beside(model, ["agreement", "validity"], 3.0) as search:
@@ -47,6 +48,7 @@ def test_it_ends_when_nobody_needs_it_any_more() -> None:
     assert search.answers == {}
 
 
+@pytest.mark.ci
 def test_an_execution_ends_the_search_for_invariants(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(found, "_FIRST_SEARCH", 0.0)
     monkeypatch.setattr(found, "_LEAST", 0.0)

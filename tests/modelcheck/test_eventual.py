@@ -74,6 +74,7 @@ LEAVES = "leaves: forall c: Client: c is Holding leads to c is Idle"
 LEFT = "forall c: Client: c is Leaving leads to c is Idle"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("handler", "what", "status"),
     [
@@ -198,6 +199,7 @@ eventually WHAT
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("what", "found"),
     [
@@ -223,6 +225,7 @@ def test_an_instance_ends(what: str, found: object) -> None:
         assert {instance.lacks for instance in verdict.instances} == found
 
 
+@pytest.mark.ci
 def test_the_evaluator_finds_the_same(monkeypatch: pytest.MonkeyPatch) -> None:
     def none(*given: Any, **named: Any) -> NoReturn:
         raise NoCompiler

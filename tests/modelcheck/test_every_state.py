@@ -87,6 +87,7 @@ def test_a_visit_goes_on_where_it_was_saved(
     assert not list(tmp_path.rglob("*.states"))
 
 
+@pytest.mark.ci
 def test_memory_and_time_are_limits() -> None:
     model = compile_file(HERE.parent / "native" / "two_phase_tla.accord").model
     full = explore(model, ExploreOptions({"RM": 9}, memory=64 << 20, symmetric=False))

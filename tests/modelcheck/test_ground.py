@@ -111,6 +111,7 @@ def random_state(rng: random.Random, unrolling: Unrolling) -> tuple[Structure, l
     return unrolling.structure(0), chosen
 
 
+@pytest.mark.default_cases("18", "21", "30")
 @pytest.mark.parametrize("seed", range(40))
 def test_steps_are_the_evaluators_steps(seed: int) -> None:
     rng = random.Random(seed)

@@ -3,9 +3,11 @@
 import gc
 import time
 
+import pytest
 from accordant.modelcheck.bmc.smt import IntegerCircuit
 
 
+@pytest.mark.ci
 def test_a_deep_circuit_is_freed_in_linear_time() -> None:
     circuit = IntegerCircuit()
     node = one = circuit.unknown()

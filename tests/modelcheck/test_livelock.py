@@ -69,6 +69,7 @@ LIVELOCKS = {
 }
 
 
+@pytest.mark.default_cases("a growing set", "a timer per round", "an ordered type")
 @pytest.mark.parametrize("name", LIVELOCKS)
 def test_a_livelock_is_refuted(name):
     verdict = verdict_on(LIVELOCKS[name])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from accordant.model.term import BOOL
 from accordant.modelcheck.explicit.sample import instance, sample
 
@@ -9,6 +10,7 @@ from tests.finite.exploring import explore
 from tests.native.instances import model_of
 
 
+@pytest.mark.ci
 def test_all_states_of_a_small_instance_are_in_the_columns() -> None:
     model = model_of("flexible_paxos")
     start = instance(model)
@@ -30,6 +32,7 @@ def test_all_states_of_a_small_instance_are_in_the_columns() -> None:
     }
 
 
+@pytest.mark.ci
 def test_a_large_instance_is_sampled_by_the_same_executions_every_time() -> None:
     model = model_of("flexible_paxos")
     start = instance(model, {"Acceptor": 3, "Ballot": 4})

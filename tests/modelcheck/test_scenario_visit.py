@@ -115,6 +115,7 @@ def told(result: ScenarioResult) -> tuple[object, ...]:
             return (reason,)
 
 
+@pytest.mark.default_cases("spec3-given3", "spec5-given5")
 @pytest.mark.parametrize(("spec", "given"), CASES)
 def test_the_engine_answers_as_the_evaluator_does(
     spec: str, given: str, monkeypatch: pytest.MonkeyPatch
@@ -139,6 +140,7 @@ def test_what_takes_the_evaluator_long_is_found() -> None:
     assert result_of(LAMPS, without).status == "does not happen"
 
 
+@pytest.mark.ci
 def test_another_proposer_finishes_after_a_crash() -> None:
     """All of these steps are open but two; the evaluator comes to eight of them in a minute."""
     given = """with p, q: Proposer, a, b, c: Acceptor, l: Learner; p: request Propose(v); ...;
@@ -149,6 +151,7 @@ def test_another_proposer_finishes_after_a_crash() -> None:
     assert str(bound).endswith("no execution that matches sample is shorter")
 
 
+@pytest.mark.ci
 def test_what_has_room_for_further_values_is_certain(monkeypatch: pytest.MonkeyPatch) -> None:
     """Four lamps use four values. With one more there are too many states for the evaluator."""
     spec = (
@@ -194,6 +197,7 @@ def test_the_engine_notes_which_values_are_used(monkeypatch: pytest.MonkeyPatch)
     assert set(asked) == {used for _, used in seen}
 
 
+@pytest.mark.ci
 def test_what_may_be_due_to_the_end_of_an_instance_is_left_to_the_evaluator() -> None:
     spec = TICKETS.replace("on request Draw:", "on request Draw when last = zero:")
     verdict = result_of(spec, "with m: Node; ...; expect forall a: Number: a <= m.last").verdict

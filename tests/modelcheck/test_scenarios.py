@@ -215,6 +215,7 @@ def test_ordered_values_do_not_run_out(steps: str, end: str) -> None:
     assert climbs(steps, end).status == "happens"
 
 
+@pytest.mark.ci
 def test_what_more_values_might_help_is_not_said_to_be_impossible(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -38,6 +38,7 @@ def check(model: Model, found: Reachable | NotReached) -> Reachable:
     return found
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "violated", "steps"),
     [
@@ -55,6 +56,7 @@ def test_wrong_twins_are_caught(name: str, violated: str, steps: int) -> None:
     assert found.bound.endswith("no execution has fewer steps")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["paxos", "two_phase_commit"])
 def test_proved_specs_have_no_violation(name: str) -> None:
     found = Search(model_of_file(f"{name}.accord"), SearchOptions(12, layers=7)).find_violation(
@@ -64,6 +66,7 @@ def test_proved_specs_have_no_violation(name: str) -> None:
     assert " layers with " in found.bound
 
 
+@pytest.mark.ci
 def test_the_shortest_execution_is_as_short_as_an_exhaustive_search_finds() -> None:
     text = text_of("two_phase_commit.accord")
     text = text.replace(
@@ -104,6 +107,7 @@ def test_an_initial_violation_is_an_execution_without_steps() -> None:
     assert found.trace.steps == ()
 
 
+@pytest.mark.ci
 def test_questions_share_one_unrolling() -> None:
     search = Search(model_of_file("flawed/two_phase_commit_majority.accord"), PATIENT)
     first = check(search.model, search.find_violation("agreement"))

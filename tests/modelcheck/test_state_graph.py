@@ -29,6 +29,7 @@ MODELS = {
 }
 
 
+@pytest.mark.default_cases("leaves", "resends", "starves")
 @pytest.mark.skipif(compiler() is None, reason="there is no C compiler")
 @pytest.mark.parametrize("name", MODELS)
 def test_both_graphs_give_the_same_answers(name):
@@ -50,6 +51,7 @@ def test_both_graphs_give_the_same_answers(name):
     assert answers(CompiledGraph(instance.layout, instance.labels)) == answers(instance.space)
 
 
+@pytest.mark.ci
 def test_a_bug_in_a_large_optional_instance_is_found():
     model = model_of(SHARED_TIMER)
     verdict = eventual.decide(model, model.eventualities[0], 600.0).verdict

@@ -49,6 +49,7 @@ def written(folder: Path, text: str) -> Path:
     return path
 
 
+@pytest.mark.default_cases("bank-sizes0-True")
 @pytest.mark.parametrize(
     ("name", "sizes", "limited"),
     [
@@ -73,6 +74,7 @@ def test_both_engines_count_the_same_states(
     assert visits[0].progress.states > 50
 
 
+@pytest.mark.ci
 def test_both_engines_take_the_same_steps_in_random_specs() -> None:
     compared = 0
     for seed, text in islice(specs(WITH_INTEGERS), examples(12)):
@@ -141,6 +143,7 @@ def test_a_limited_instance_is_reported() -> None:
         accordant.explore(HERE / "bank.accord", size="int=999999")
 
 
+@pytest.mark.ci
 def test_growing_instances_refute_the_limiter() -> None:
     assert accordant.explore(HERE / "limiter.accord").violated == "within_limit"
 
@@ -213,6 +216,7 @@ COUNTER = """role A single never crashes:
 AGAIN, ONCE = "else:\n            arm tick", "if count < 2:\n            arm tick"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("compiled", [False, True])
 @pytest.mark.parametrize(
     ("goal", "rest", "leads_to", "reachable"),

@@ -64,6 +64,7 @@ def test_both_engines_count_the_same_states(name: str, sizes: dict, symmetric: b
     assert found.states > 30
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("path", "sizes"),
     [
@@ -72,7 +73,6 @@ def test_both_engines_count_the_same_states(name: str, sizes: dict, symmetric: b
     ],
     ids=["raft", "all_data"],
 )
-@pytest.mark.default_cases("all_data")
 def test_both_engines_take_the_same_steps(path: Path, sizes: dict) -> None:
     model = compile_file(path).model
     start, rivals, chance = instance(model, sizes), Rivals(model), Random(0)
@@ -139,6 +139,7 @@ safety short: len(A.values) < 4
 """
 
 
+@pytest.mark.ci
 def test_lengths_are_given_or_grow(tmp_path: Path) -> None:
     path = written(tmp_path, LENGTHS)
     (one,) = accordant.explore(path, size="V=2,list=1,list V=3").instances
@@ -189,6 +190,7 @@ possible p: A.queue = []
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("compiled", [False, True])
 @pytest.mark.parametrize(
     ("guard", "rest", "verdict"),

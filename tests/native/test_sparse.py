@@ -23,6 +23,7 @@ from tests.native.test_states import ONE, ROWS, sizes_of
 CHOSEN = [row for row in ROWS if row[0] in ("chain_replication", "fast_paxos", "all_constructs")]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("name", "sizes", "states", "distinct"), CHOSEN)
 def test_the_state_counts_are_those_of_dense_states(
     name: str, sizes: str, states: str, distinct: str
@@ -53,6 +54,7 @@ def test_states_larger_than_a_block_survive_the_disk_and_a_checkpoint() -> None:
             assert engine.progress.states == 13424
 
 
+@pytest.mark.ci
 def test_raft_with_six_values_of_each_type() -> None:
     model = model_of("raft_1")
     state = start = instance(model, dict.fromkeys(sized_sorts(model), 6))

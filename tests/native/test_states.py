@@ -43,11 +43,9 @@ def sizes_of(text: str) -> dict[str, int]:
     return {name: int(size) for name, size in pairs}
 
 
+@pytest.mark.default_cases("False-two_phase_commit", "True-paxos", "True-two_phase_commit")
 @pytest.mark.parametrize("name", [path.stem for path in SPECS])
 @pytest.mark.parametrize("rivals", [True, False])
-@pytest.mark.default_cases(
-    "*-paxos", "*-two_phase_commit", "*-all_constructs", "True-primary_backup"
-)
 def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> None:
     model = model_of(name)
     start = instance(model)
@@ -77,14 +75,8 @@ def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> Non
             state = layout.unpack(chance.choice(others)) if others else start
 
 
+@pytest.mark.default_cases("paxos---337")
 @pytest.mark.parametrize(("name", "sizes", "states"), [row[:3] for row in ROWS])
-@pytest.mark.default_cases(
-    "paxos---*",
-    "two_phase_commit-*",
-    "all_constructs-*",
-    "chain_replication---*",
-    "reliable_broadcast-*",
-)
 def test_instances_have_so_many_states(name: str, sizes: str, states: str) -> None:
     model = model_of(name)
     start = instance(model, sizes_of(sizes))

@@ -128,6 +128,7 @@ def statuses(text, proof, declarations=""):
     return {verdict.name: verdict.status for verdict in checked.parts["spec"]}
 
 
+@pytest.mark.default_cases("lists-installed", "sum against a total-installed", "sums-installed")
 @pytest.mark.parametrize("solver", [None, Z3], ids=["installed", "Z3"])
 @pytest.mark.parametrize("name", TRUE)
 def test_a_certificate_from_either_solver_is_confirmed_by_both(name, solver):

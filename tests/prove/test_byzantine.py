@@ -67,6 +67,7 @@ def test_whoever_is_faulty(tmp_path: Path) -> None:
     assert report.findings == ()
 
 
+@pytest.mark.ci
 def test_a_liar_is_found_without_a_scenario(tmp_path: Path) -> None:
     wrong = model(tmp_path, "size >= f").without_scenarios
     found = Search(wrong, SearchOptions(seconds=8, layers=6)).find_violation("somebody_saw_it")
@@ -80,6 +81,7 @@ def test_a_liar_is_found_without_a_scenario(tmp_path: Path) -> None:
     assert f"{liar}: forge Claim(" in story
 
 
+@pytest.mark.ci
 def test_a_search_has_no_more_liars_than_there_may_be(tmp_path: Path) -> None:
     right = model(tmp_path, "size > f").without_scenarios
     options = SearchOptions(seconds=8, layers=6)

@@ -43,11 +43,13 @@ def test_it_is_proved(name: str) -> None:
     assert _open(_model(name)) == []
 
 
+@pytest.mark.ci
 def test_log_matching_with_batches_is_proved() -> None:
     report = verify(_model("log_matching"), VerifyOptions(search=False))
     assert {result.status for result in report.properties} == {"proved"}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "old", "new", "broken"),
     [

@@ -32,6 +32,7 @@ def size(structure: Structure) -> int:
     return sum(len(c) for c in structure.carriers.values())
 
 
+@pytest.mark.default_cases("two_phase_commit.accord-roles1")
 @pytest.mark.parametrize(
     ("name", "roles"),
     [("paxos.accord", ("Learner",)), ("two_phase_commit.accord", ("Coordinator", "Participant"))],

@@ -109,6 +109,7 @@ def proves(prover, goal, reach=Reach.WIDE, split=False):
     return prover.prove(Question(None, (), goal), {}, tactic, 60.0) is not None
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("count", [60, pytest.param(600, marks=pytest.mark.ci)])
 def test_no_false_formula_is_proved_and_most_true_ones_are(count):
     chance, proved = random.Random(count), 0

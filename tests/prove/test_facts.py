@@ -397,6 +397,7 @@ def holds(formula: Term, nodes: range, scope: Mapping[Var, object], layouts: obj
     return evaluate(formula, structure, dict(scope)) is True
 
 
+@pytest.mark.ci
 def test_agrees_with_trying_small_sizes() -> None:
     rng = random.Random(20)
     refuted = proved = 0

@@ -38,6 +38,7 @@ def integers(step: Step) -> list[object]:
     return [value for variable, value in step.arguments.items() if variable.sort == INT]
 
 
+@pytest.mark.default_cases("bank-nothing_is_made", "crashes-loans_were_lent", "ledger-totals")
 @pytest.mark.parametrize("twin", TWINS, ids=str)
 def test_a_wrong_twin_has_a_counterexample_to_induction(twin: Twin) -> None:
     model = twin.model
@@ -56,6 +57,7 @@ def test_a_correct_spec_has_no_violating_execution(name: str) -> None:
     assert bounded.is_complete(None)
 
 
+@pytest.mark.ci
 def test_a_bug_that_needs_a_large_amount_is_found_with_the_least_one() -> None:
     model = LARGE_AMOUNT.model
     report = verify(model, VerifyOptions(timeout=120, only=("conserved",)))

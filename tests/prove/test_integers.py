@@ -25,11 +25,13 @@ def unproved(model: Model, only: str | None = None, cache: Cache | None = None) 
     return {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
 
 
+@pytest.mark.default_cases("bank", "crashes", "slots")
 @pytest.mark.parametrize("name", PROVED)
 def test_a_correct_spec_is_proved(name: str) -> None:
     assert not unproved(model_of(text_of(name)))
 
 
+@pytest.mark.default_cases("slots-bounded", "slots-counted", "slots-loaded")
 @pytest.mark.parametrize("twin", TWINS, ids=str)
 def test_a_wrong_twin_is_not_proved(twin: Twin) -> None:
     assert unproved(twin.model, twin.broken) == {twin.broken}
@@ -65,6 +67,7 @@ def test_many_conditional_integers_in_one_comparison() -> None:
     assert not unproved(model_of(text))
 
 
+@pytest.mark.ci
 def test_the_cache_tells_literals_and_summands_apart(tmp_path: Path) -> None:
     cache, model = Cache(tmp_path), model_of(text_of("crashes"))
     assert not unproved(model, cache=cache)
@@ -103,6 +106,7 @@ def statuses(text: str) -> dict[str, str]:
     return {p.property.name: p.status for p in verify(model_of(text), options).properties}
 
 
+@pytest.mark.ci
 def test_corollaries_of_invariants_about_sums_are_proved() -> None:
     assert set(statuses(text_of("counter")).values()) == {"proved"}
 

@@ -36,6 +36,7 @@ scenario it_is_told:
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("number", [pytest.param(12, marks=pytest.mark.slow), 24])
 def test_messages_may_have_many_fields(number: int) -> None:
     model = model_of(with_fields(number, f"known += f{number - 1}"))

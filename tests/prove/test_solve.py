@@ -62,6 +62,7 @@ def only(work: Obligations, action: str, name: str) -> Obligations:
     return dataclasses.replace(work, tasks=tuple(tasks))
 
 
+@pytest.mark.default_cases("two_phase_commit.accord-0")
 @pytest.mark.parametrize("seed", [0, 1])
 @pytest.mark.parametrize("name", SPECS)
 def test_specs_are_proved(name: str, seed: int) -> None:
@@ -71,6 +72,7 @@ def test_specs_are_proved(name: str, seed: int) -> None:
     assert {answer.outcome for answer in answers} == {Proved("solver")}
 
 
+@pytest.mark.ci
 def test_answers_are_the_same_in_processes() -> None:
     work = work_of_file("two_phase_commit.accord")
     alone, together = solve(work), solve(work, jobs=2)
@@ -95,6 +97,7 @@ def test_without_the_fact_promises_of_a_majority_prove_nothing() -> None:
     assert not_proved(solve(only(work, *step))) == {step}
 
 
+@pytest.mark.ci
 def test_a_state_found_is_a_failure_not_a_proof() -> None:
     text = text_of("two_phase_commit.accord").replace(
         "when status[transaction] = Working:", "when true:"
@@ -146,6 +149,7 @@ def test_a_second_run_is_answered_from_the_cache(tmp_path: Path) -> None:
     assert seen == second
 
 
+@pytest.mark.ci
 def test_a_changed_invariant_proves_only_what_it_touches(tmp_path: Path) -> None:
     text = text_of("paxos.accord")
     solve(work_of(model_of(text)), cache=Cache(tmp_path))
@@ -161,6 +165,7 @@ def test_a_changed_invariant_proves_only_what_it_touches(tmp_path: Path) -> None
         assert solved <= {"proposals_are_requested", "accepts_are_requested"}
 
 
+@pytest.mark.ci
 def test_a_removed_invariant_takes_its_proofs_with_it(tmp_path: Path) -> None:
     work = only(work_of_file("paxos.accord"), "Learner.on_accepted", "agreement")
     assert not_proved(solve(work, cache=Cache(tmp_path))) == set()
@@ -192,6 +197,7 @@ def test_a_worker_that_dies_proves_nothing(monkeypatch: pytest.MonkeyPatch) -> N
     assert {answer.outcome for answer in answers} == {Unknown("the solver's process ended")}
 
 
+@pytest.mark.ci
 def test_the_solver_is_not_loaded_for_a_cached_run(tmp_path: Path) -> None:
     script = (
         "import sys\n"

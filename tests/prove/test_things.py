@@ -169,6 +169,7 @@ def states(model: Model) -> list[Structure]:
     ]
 
 
+@pytest.mark.ci
 def test_counting_finds_what_trying_every_set_finds() -> None:
     text = "protocol Sets\nopaque Item\n"
     text += "quorum Two of Item: size >= 2\nquorum Three of Item: size >= 3\n"

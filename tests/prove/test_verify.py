@@ -140,6 +140,7 @@ def _with_cores_of_everything(monkeypatch: pytest.MonkeyPatch, text: str) -> Rep
     return report_on(text)
 
 
+@pytest.mark.ci
 def test_an_assertion_is_a_lemma_for_what_its_handler_keeps_if_it_is_proved() -> None:
     """`ordered` is kept only by what the assertion says, which holds or not by the guard."""
     text = """
@@ -260,6 +261,7 @@ invariant b: forall n: Node, v: Value: v in n.kept implies requested Add(v)
     assert [(f.kind, f.name) for f in report.findings] == [("redundant", "b")]
 
 
+@pytest.mark.ci
 def test_a_second_run_is_answered_from_the_cache(tmp_path: Path) -> None:
     text = (Path(__file__).parents[2] / "specs" / "two_phase_commit.accord").read_text()
     first = report_on(text, cache=Cache(tmp_path))

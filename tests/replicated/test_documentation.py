@@ -10,6 +10,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import pytest
 from accordant_runtime import replicated
 
 from tests.manual import blocks
@@ -18,6 +19,7 @@ from tests.replicated.clusters import Replicas, addresses, run, until
 PROGRAM, VERSIONS, LOCKS = blocks("docs/embedding.md#replicated-classes", "python")
 
 
+@pytest.mark.ci
 def test_ten_lines_run_as_three_processes_and_their_data_is_upgraded(tmp_path: Path) -> None:
     assert len(PROGRAM.splitlines()) <= 10
     cluster, program = addresses(3), PROGRAM

@@ -42,6 +42,7 @@ def test_holders_exclude_each_other_and_tokens_grow(tmp_path: Path) -> None:
     run(body, tmp_path)
 
 
+@pytest.mark.ci
 def test_a_dead_leader_is_succeeded_and_an_isolated_one_is_told(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(None)

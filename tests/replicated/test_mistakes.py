@@ -333,6 +333,7 @@ def test_outcomes_survive_torn_lines_and_go_with_the_log(tmp_path: Path) -> None
     assert (known[3001, 5], (3002, 5) in known, (1, 10**12) in known) == (None, False, False)
 
 
+@pytest.mark.ci
 def test_a_call_returns_when_its_own_node_fails_or_stalls(tmp_path: Path) -> None:
     entered, resume = threading.Event(), threading.Event()
 
@@ -382,6 +383,7 @@ with replicated.start(Counter, "s1", {"s1": sys.argv[1]}, "data", **eval(sys.arg
 """
 
 
+@pytest.mark.ci
 def test_a_fork_a_clock_and_a_method_that_ends_the_process(tmp_path: Path) -> None:
     def started(options: str) -> tuple[list[str], dict[str, Any]]:
         command = [sys.executable, "-Wignore", "-c", PROGRAM, address, options]

@@ -260,7 +260,7 @@ class Model(RuleBasedStateMachine):
         await self.nodes.start(Shop)
 
 
-@pytest.mark.default_cases("1-2")
+@pytest.mark.ci
 @pytest.mark.parametrize(("size", "examples"), [(1, 2), (1, 25), (3, 12)])
 def test_a_replicated_object_behaves_like_a_plain_one(
     size: int, examples: int, monkeypatch: pytest.MonkeyPatch

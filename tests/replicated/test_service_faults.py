@@ -108,6 +108,7 @@ def test_a_method_that_a_silent_majority_lacks_is_refused(
     run(body, tmp_path)
 
 
+@pytest.mark.ci
 def test_a_repair_never_takes_the_snapshot_of_another_node(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
         await nodes.start(Store, tuning=replicated.Tuning(log_entries=10))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from accordant.conformance import Monitor
 from accordant.frontend import compile_file
 from accordant.pipeline.modules import module_of
@@ -15,6 +16,7 @@ SPEC = Path(__file__).parents[2] / "specs" / "three_phase_commit.accord"
 SIZES = {"Participant": 2}
 
 
+@pytest.mark.ci
 def test_a_node_that_stops_does_not_restart() -> None:
     one = compile_file(SPEC)
     module, monitor = module_of(one.protocol), Monitor(one.model)
@@ -29,6 +31,7 @@ def test_a_node_that_stops_does_not_restart() -> None:
     assert crashed
 
 
+@pytest.mark.ci
 def test_what_is_assumed_is_not_broken() -> None:
     """The failure detector of a checked run suspects nobody who is up."""
     one = compile_file(SPEC)

@@ -130,6 +130,7 @@ def test_a_schedule_says_who_is_sent_what_is_forged() -> None:
         loads(MODULE, text.replace('"to": "n2"', '"to": "n9"'))
 
 
+@pytest.mark.ci
 def test_hypothesis_has_them_lie() -> None:
     machine = protocol_machine(MODULE, CLUSTER, model_of(SPEC))
     run_state_machine_as_test(machine, settings=FIXED)

@@ -69,6 +69,7 @@ safety told: forall w: Worker: w in Watcher.gone implies output Gone(w)
     assert result.outputs["Gone"] > 50
 
 
+@pytest.mark.ci
 def test_the_smallest_seed_with_a_violation_is_found_and_shrunk() -> None:
     path = module_path(MAJORITY)
     plan = Plan(
@@ -91,6 +92,7 @@ def test_the_smallest_seed_with_a_violation_is_found_and_shrunk() -> None:
     assert replay(module, again).taken == steps
 
 
+@pytest.mark.ci
 def test_an_order_that_depends_on_hashes_is_found() -> None:
     """The sets of a restarted node come in the order of their hashes in this mutant."""
     leak = ("in sorted(self.in_doubt, key=repr)", "in self.in_doubt")

@@ -82,6 +82,7 @@ def test_a_ghost_has_a_meaning_at_values_that_come_up_later(tmp_path: Path) -> N
     assert first_violation(spec, seeds=range(5), sizes={"Gate": 1}) is None
 
 
+@pytest.mark.ci
 def test_most_ghosts_speak_of_known_values() -> None:
     for spec in (PAXOS, SPECS / "previous" / "raft_1.accord", SPECS / "lineage.accord"):
         assert not swept(model_of(spec))
@@ -141,6 +142,9 @@ UNLUCKY = Faults(latency=Latency(500, 100_000), crash_interval=60, down_range=(5
 """Messages as slow as the retries of proposers, and many short crashes."""
 
 
+@pytest.mark.default_cases(
+    "paxos_deaf_proposer-sizes1-faults1-20", "paxos_half_quorum-sizes2-faults2-400"
+)
 @pytest.mark.parametrize(
     ("name", "sizes", "faults", "seeds"),
     [
@@ -213,6 +217,7 @@ class Thorough(Monitor):
         return stop
 
 
+@pytest.mark.default_cases("all_constructs", "paxos", "two_phase_commit")
 @pytest.mark.parametrize(
     ("spec", "sizes"),
     [

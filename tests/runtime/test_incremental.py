@@ -59,6 +59,7 @@ def flawed(case, seeds):
 QUICK = ("paxos_deaf_proposer", "paxos_half_quorum", "two_phase_commit_majority")
 
 
+@pytest.mark.default_cases("two_phase_commit_majority")
 @pytest.mark.parametrize("case", [c for c in cases.CASES if c.name in QUICK], ids=lambda c: c.name)
 def test_flawed_specs(case):
     assert flawed(case, range(6))
@@ -70,6 +71,7 @@ def test_all_flawed_specs(case):
     flawed(case, range(10, 16))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("spec", "old", "new"), MUTANTS[::2])
 def test_mutated_modules(spec, old, new):
     module, model = module_of(spec, ((old, new),)), model_of(spec)
@@ -98,6 +100,7 @@ def random_specs(first, count):
 FIRSTS = [0, *(value for name, value in vars(declarations).items() if name.startswith("WITH_"))]
 
 
+@pytest.mark.default_cases("500000")
 @pytest.mark.parametrize("first", [0, declarations.WITH_DATA, declarations.WITH_SYSTEMS])
 def test_random_specs(first):
     assert random_specs(first, 4)

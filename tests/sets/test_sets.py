@@ -175,6 +175,7 @@ possible alike: forall a, b: Lamp: a.lit = b.lit and a.lit != {}
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("colour", ["opaque Colour", "enum Colour: Red", "ordered Colour"])
 def test_what_is_possible_with_all_sets(colour: str) -> None:
     model = model_of(LAMPS.replace("COLOUR", colour))

@@ -26,6 +26,7 @@ def migrating(text: str, *lines: str) -> str:
     return text.replace("safety", "".join(f"    {line}\n" for line in lines) + "safety", 1)
 
 
+@pytest.mark.default_cases("stop_old_output-agree", "upgrade_resets_counter-s")
 @pytest.mark.parametrize(
     ("name", "claim"),
     [
@@ -132,6 +133,7 @@ BY_OUTPUT = edited(ONCE, ("CLAIM", "output Decided(v) and output Decided(w)"))
 BY_GHOST = edited(ONCE, ("CLAIM", "v in all and w in all"))
 
 
+@pytest.mark.default_cases("variable-rolling")
 @pytest.mark.parametrize("mode", [pytest.param("stop", marks=ci), "rolling"])
 @pytest.mark.parametrize(
     ("old", "new", "lost"),

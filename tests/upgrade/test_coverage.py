@@ -78,6 +78,7 @@ def test_a_new_property_does_not_see_what_the_migration_overwrites() -> None:
     assert "`asked` reads `open` as `on upgrade` assigns it" in note
 
 
+@pytest.mark.ci
 def test_build_says_that_a_cluster_cannot_gain_a_role(tmp_path: Path) -> None:
     old, new = tmp_path / "old.accord", tmp_path / "new.accord"
     old.write_text(GUARDED)

@@ -41,6 +41,7 @@ def modes(result: VerifyResult) -> list[str]:
     return [result.claim(mode).status for mode in ("stop", "rolling", "rollback")]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "edit", [pytest.param(e, marks=[] if e == "variable" else [slow]) for e in specs.EDITS]
 )
@@ -50,6 +51,7 @@ def test_everyday_edits_roll_and_roll_back(edit: str) -> None:
     assert modes(result) == ["proved"] * 3
 
 
+@pytest.mark.ci
 def test_a_forgotten_rename_is_refuted_in_each_versions_names_and_lines() -> None:
     result = check(specs.ELECTION, specs.RENAMED)
     assert (result.status, result.exit_code) == ("refuted", 1)
@@ -86,6 +88,7 @@ def test_rolling_back_needs_the_reverse_migration() -> None:
     assert modes(check(specs.ELECTION, specs.REVERSIBLE)) == ["proved"] * 3
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -141,6 +144,7 @@ def test_a_chain_is_one_system() -> None:
     assert "(version 1): upgrade to version 2" in result.text
 
 
+@pytest.mark.ci
 def test_a_spec_can_ask_for_a_stop_only() -> None:
     declared = edited(specs.ORDERS, ("opaque", 'upgrades from "v1.accord" by stop\n\nopaque'))
     result = check(specs.ORDERS, edited(declared, *specs.EDITS["guard"]))
@@ -285,6 +289,7 @@ safety positive: Server.total >= 0
     assert check(old, new, mode="stop").claim("stop").status == "refuted"
 
 
+@pytest.mark.ci
 def test_a_stop_loses_a_message_that_only_the_new_version_sends_reliably() -> None:
     old = """\
 protocol Flag

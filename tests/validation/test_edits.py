@@ -89,6 +89,7 @@ HARMLESS = {
 }
 
 
+@pytest.mark.default_cases("cleared in place", "explicit default", "renamed local")
 @each(HARMLESS, cheap=10)
 def test_a_harmless_edit_passes(edits):
     assert [c for c in verdict(edited(edits)).checks if c.status != "validated"] == []
@@ -116,6 +117,7 @@ BUGS = {
 }
 
 
+@pytest.mark.default_cases("change of a copy", "change through an alias", "initial value")
 @pytest.mark.parametrize(("part", "old", "new"), BUGS.values(), ids=BUGS)
 def test_a_bug_is_found_and_confirmed(part, old, new):
     found = {c.title: c for c in verdict(edited([(old, new)])).checks if c.status == "differs"}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import msgspec
+import pytest
 from accordant_runtime.wire.value_count import has_more
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
@@ -39,6 +40,7 @@ def count(value: Any) -> int:
     return 1
 
 
+@pytest.mark.ci
 @given(VALUES)
 @example([0] * 70_000)
 @example({str(n): n for n in range(70_000)})
