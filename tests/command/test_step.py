@@ -114,7 +114,7 @@ role Usher single:
 
 def test_ticks_are_offered_with_their_readings(step: object, work: Path) -> None:
     assert callable(step)
-    lease = ROOT / "tests" / "clocks" / "specs" / "lease.accord"
+    lease = ROOT / "tests" / "features" / "clocks" / "specs" / "lease.accord"
     (work / "lease.accord").write_text(lease.read_text())
     result = step("acquire", "ask", "9900.9901", "save late", spec="lease.accord", size="Client=1")
     assert (result.code, result.err) == (0, "")

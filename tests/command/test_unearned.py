@@ -304,7 +304,7 @@ def test_a_message_that_arrives_a_round_late_is_not_called_lost():
 
 @pytest.mark.ci
 def test_linearizability_with_a_single_node_is_no_pass():
-    path = ROOT / "tests/linearizability/specs/abd_without_write_back.accord"
+    path = ROOT / "tests/features/linearizability/specs/abd_without_write_back.accord"
     result = accordant.verify(path, liveness_states=2000, infer=False)
     assert result.status == "unknown"
     assert "only one number of nodes" in result.text

@@ -27,7 +27,7 @@ from tests.compiling import ROOT
 from tests.runtime.building import model_of, module_of, module_path, scratch
 
 SPEC = ROOT / "tests/emit/specs/systems.accord"
-LEASE = ROOT / "tests/clocks/specs/lease.accord"
+LEASE = ROOT / "tests/features/clocks/specs/lease.accord"
 M = module_of(SPEC)
 CLUSTER = make_cluster(M, {"Node": 2})
 
@@ -76,7 +76,7 @@ def test_a_run_replays_from_its_text_and_some_timers_fire_as_early_as_allowed():
 
 
 def test_long_timers_fire_although_requests_keep_restarting_them():
-    module = module_of(ROOT / "tests/clocks/specs/timers.accord")
+    module = module_of(ROOT / "tests/features/clocks/specs/timers.accord")
     runs = [simulate(module, make_cluster(module), s, steps=200, record=True) for s in range(10)]
     fired = Counter(type(s.timer) for r in runs for s in r.schedule.steps if isinstance(s, Timeout))
     assert all(fired[timer] >= 5 for timer in module.TIMERS.values()), fired

@@ -16,7 +16,7 @@ from tests.runtime.tracing import write_traces
 
 TESTS = Path(__file__).parents[1]
 STREAMS = TESTS / "runtime/streams.accord"
-TIMERS = TESTS / "clocks/specs/timers.accord"
+TIMERS = TESTS / "features/clocks/specs/timers.accord"
 SYSTEMS = TESTS / "emit/specs/systems.accord"
 
 VIEWS = """\

@@ -19,7 +19,7 @@ from accordant_runtime.membership import make_cluster
 from accordant_runtime.step import Request
 
 from tests.compiling import ROOT, compile_text
-from tests.linearizability.test_verdicts import LOCAL, READ, SPECS, changed, saved
+from tests.features.linearizability.test_verdicts import LOCAL, READ, SPECS, changed, saved
 
 UNREPLICATED = LOCAL.replace("Node single", "Node")
 """Each node has a register of its own, so only the order of the operations decides."""

@@ -19,9 +19,9 @@ from accordant_runtime.host.trace import Trace
 from accordant_runtime.simulation.mixed import inner_node, lower_step, mixture_of, version_of
 from accordant_runtime.step import Crash, Deliver, Request, Restart, Step
 
-from tests.mixed import versions
-from tests.mixed.test_simulate import mixed_of
-from tests.mixed.versions import ORDERS, ORDERS_2, build, changed, on_fifo, write
+from tests.features.mixed_versions import versions
+from tests.features.mixed_versions.test_simulate import mixed_of
+from tests.features.mixed_versions.versions import ORDERS, ORDERS_2, build, changed, on_fifo, write
 from tests.runtime.tracing import write_traces
 
 

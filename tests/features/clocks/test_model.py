@@ -6,8 +6,8 @@ from accordant.model.validate import validate
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.verdict import Refuted
 
-from tests.clocks.variants import NAMES, variant
 from tests.compiling import model_of
+from tests.features.clocks.variants import NAMES, variant
 
 LEASE_INVARIANTS = """
 definition covered(c: Client, end: int):

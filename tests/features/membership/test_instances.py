@@ -25,7 +25,7 @@ from accordant_runtime.simulation.simulator import simulate
 from tests.compiling import ROOT, compile_spec, model_of
 from tests.flawed.cases import compiled, module
 
-SPECS = "tests/membership/specs"
+SPECS = "tests/features/membership/specs"
 
 
 def model_with(formula: str) -> Model:

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.deployment.versions import LEDGER, LEDGER_2, build
+from tests.features.live_upgrades.versions import LEDGER, LEDGER_2, build
 
 
 @pytest.fixture(scope="session")

@@ -16,7 +16,7 @@ from accordant_runtime.step import Crash
 from examples.two_phase_commit.participant import Participant
 from tests.command.test_json import assert_valid
 from tests.manual import blocks
-from tests.model_based.wrapped import Wrapped
+from tests.testing.wrapped import Wrapped
 
 ROOT = Path(__file__).parents[2]
 EXAMPLE = ROOT / "examples" / "two_phase_commit" / "participant.py"

@@ -11,7 +11,14 @@ import pytest
 from accordant_runtime import load_module, make_cluster
 from accordant_runtime.versions import MigrationError, upgrade_from, upgrades
 
-from tests.mixed.versions import ORDERS, ORDERS_2, SHAPES, SHAPES_2, build, changed
+from tests.features.mixed_versions.versions import (
+    ORDERS,
+    ORDERS_2,
+    SHAPES,
+    SHAPES_2,
+    build,
+    changed,
+)
 
 
 def only_upgrade(directory: Path, old: str, new: str) -> Any:
@@ -79,7 +86,7 @@ def test_state_that_the_old_version_cannot_hold_is_refused(tmp_path: Path) -> No
 
 @pytest.mark.parametrize("command", [("check", "--ignore", "RUF"), ("format", "--check")])
 def test_the_module_passes_the_linter(tmp_path: Path, command: tuple[str, ...]) -> None:
-    settings = Path(__file__).parents[2] / "pyproject.toml"
+    settings = Path(__file__).parents[3] / "pyproject.toml"
     module = build(tmp_path, SHAPES, SHAPES_2)[1]
     ruff = [sys.executable, "-m", "ruff", *command, "--no-cache", "--config", settings, module]
     done = subprocess.run(ruff, capture_output=True, text=True, check=False)

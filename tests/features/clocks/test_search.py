@@ -10,8 +10,8 @@ from accordant.modelcheck.replay import is_initial, violations
 from accordant.modelcheck.search import Search
 from accordant.pipeline.claims import verify
 
-from tests.clocks.variants import FOLDER, variant
 from tests.compiling import model_of
+from tests.features.clocks.variants import FOLDER, variant
 
 
 def ticks(trace):

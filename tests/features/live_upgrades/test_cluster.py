@@ -18,7 +18,7 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.host.application import RequestError
 
-from tests.deployment.versions import LEDGER_2, ORDERS, build, edited
+from tests.features.live_upgrades.versions import LEDGER_2, ORDERS, build, edited
 
 
 def events(cluster: Cluster, node: str) -> list[str]:

@@ -8,7 +8,7 @@ from accordant.finite.evaluate import evaluate
 from accordant.finite.successors import machine
 
 from tests.compiling import model_of
-from tests.links.test_model import deliveries, sends, start
+from tests.features.links.test_model import deliveries, sends, start
 
 OVER_A_SET = "for key in Key: both(key)"
 B_FIRST = "pending B(_) before pending A(_)"

@@ -7,7 +7,7 @@ import accordant
 import pytest
 from accordant.testing.model_based import directed
 
-from tests.model_based.wrapped import Wrapped
+from tests.testing.wrapped import Wrapped
 
 pytestmark = pytest.mark.usefixtures("no_scenarios")
 

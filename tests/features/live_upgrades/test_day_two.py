@@ -9,7 +9,7 @@ from typing import Final
 
 import pytest
 
-from tests.deployment.versions import ORDERS, edited
+from tests.features.live_upgrades.versions import ORDERS, edited
 from tests.processes import started
 
 pytestmark = pytest.mark.slow

@@ -9,8 +9,8 @@ from accordant.model.term import Quantified, Sort, Var, at_most
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.lemmas import extended
 
-from tests.clocks.variants import NAMES, variant
 from tests.compiling import ROOT, compile_text
+from tests.features.clocks.variants import NAMES, variant
 
 
 def assert_inferred(one):

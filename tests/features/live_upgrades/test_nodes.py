@@ -23,7 +23,7 @@ from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.wire.frames import frame
 from accordant_runtime.wire.links import ACK, RUN, STATUS
 
-from tests.deployment.versions import LEDGER, LEDGER_2, build, edited
+from tests.features.live_upgrades.versions import LEDGER, LEDGER_2, build, edited
 from tests.host.applications import Recorder, eventually
 from tests.host.linked import Nodes
 

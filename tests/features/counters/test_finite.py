@@ -21,7 +21,7 @@ from accordant.prove.obligations import obligations
 from accordant.prove.relational import relationalise
 
 from tests.compiling import compile_text, model_of
-from tests.counters.test_replicated_log import TEXT, changed
+from tests.features.counters.test_replicated_log import TEXT, changed
 
 INDEX = Sort("Index")
 NEXT = Symbol("Index.next", (INDEX, INDEX), Sort("Bool"), mutable=False, unique=1)

@@ -13,8 +13,8 @@ from accordant.pipeline.mixed_versions import Mixed, for_simulation, upgrade_of
 from accordant_runtime import Monitor, Run, Violation, load_module, make_cluster, simulate
 from accordant_runtime.step import Request
 
-from tests.mixed import versions
-from tests.mixed.versions import ORDERS, ORDERS_2, build, changed, on_fifo, write
+from tests.features.mixed_versions import versions
+from tests.features.mixed_versions.versions import ORDERS, ORDERS_2, build, changed, on_fifo, write
 
 
 def mixed_of(old: Path, new: Path, mode: Any, module: Path | None = None) -> Mixed:

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from tests.mixed.versions import ORDERS, ORDERS_2, build, on_fifo
+from tests.features.mixed_versions.versions import ORDERS, ORDERS_2, build, on_fifo
 
 
 @pytest.mark.default_cases("simulator-str-rolling")
