@@ -110,6 +110,11 @@ def test_an_integer_that_goes_below_zero_is_no_counter():
     assert not counters("term - 1")
 
 
+def test_a_sort_that_is_only_counted_stays():
+    claim = "enum Color: Red, Blue\nsafety two: sum(1 for c: Color) = 2\n"
+    assert not validate(Slice(rewritten(ELECTION + claim).model).model)
+
+
 def test_links_stay_if_a_claim_speaks_of_them():
     claim = "invariant once: forall n: Node: not pending Ask(_) from n to n\n"
     model = rewritten(ELECTION + claim, *ELECTIONS["fifo"]).model

@@ -28,6 +28,7 @@ from accordant.model.layout import (
     symbols_in,
 )
 from accordant.model.sorts import ListSort, MapSort, RoleSort
+from accordant.model.substitute import bound_variables
 from accordant.model.system import (
     Action,
     Forged,
@@ -266,6 +267,7 @@ class Slice:
         terms = [term for action in actions for term in _terms(action)]
         terms += (*(p.formula for p in properties), *(u.value for u in initial))
         sorts = {part.sort for term in terms for part in subterms(term)}
+        sorts.update(variable.sort for term in terms for variable in bound_variables(term))
         sorts.update(sort for update in initial for sort in update.symbol.arguments)
         sorts.update(action.node.sort for action in actions)
         sorts.update(sort for quorum in model.quorums for sort in (quorum.sort, quorum.of))
