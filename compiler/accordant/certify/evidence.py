@@ -151,6 +151,9 @@ class Finder:
             built = (
                 name for name, one in encoder.operations.items() if one.operator in _CONSTRUCTORS
             )
-            search = Refinement(signature, clauses, {*encoder.binders, *built}, attempt.seed)
-            found = search.run(attempt.how, until)
+            try:
+                search = Refinement(signature, clauses, {*encoder.binders, *built}, attempt.seed)
+                found = search.run(attempt.how, until)
+            except (SyntaxError, RecursionError):  # a term is too deep for Python's compiler
+                return None
         return None if found is None else replace(evidence, instances=as_hints(clauses, found))
