@@ -224,6 +224,7 @@ def test_the_ci_examples_run() -> None:
     assert passes()
 
 
+@pytest.mark.ci
 def test_the_dask_example_runs() -> None:
     from distributed import LocalCluster  # slow to import
 

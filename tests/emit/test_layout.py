@@ -73,6 +73,7 @@ def stretch(text: str, word: str, random: Random) -> str:
     return re.sub(rf"\b{word}\b", longer, text)
 
 
+@pytest.mark.ci
 def test_ruff_finds_nothing(directory: Path) -> None:
     config = ROOT / "pyproject.toml"
     run(TOOLS / "ruff", "check", "--config", config, "--ignore", "RUF", directory)

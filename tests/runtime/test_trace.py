@@ -199,6 +199,7 @@ def test_a_property_of_a_wrong_protocol_fails(tmp_path: Path) -> None:
     assert isinstance(checked(tmp_path, spec, TraceOptions(0)), Conforms)
 
 
+@pytest.mark.ci
 def test_without_properties_no_ghost_is_needed(tmp_path: Path) -> None:
     spec = SPECS / "raft.accord"
     model = model_of(spec)

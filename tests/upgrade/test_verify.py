@@ -77,6 +77,7 @@ def test_a_forgotten_rename_is_refuted_in_each_versions_names_and_lines() -> Non
     assert not Path("generated").exists()
 
 
+@pytest.mark.ci
 def test_a_rename_with_its_migration_rolls() -> None:
     result = check(specs.ELECTION, specs.MIGRATED, mode="rolling")
     assert (result.status, modes(result)) == ("safe to roll", ["proved", "proved", "not checked"])
