@@ -380,7 +380,9 @@ def test_a_phase_that_overruns_the_limit_loses_no_answered_obligation(monkeypatc
         raise OutOfTime
 
     monkeypatch.setattr("accordant.pipeline.claims._Verification._derive", overrun)
-    report = report_on((Path(__file__).parents[1] / "features/clocks/specs/lease.accord").read_text())
+    report = report_on(
+        (Path(__file__).parents[1] / "features/clocks/specs/lease.accord").read_text()
+    )
     assert report.status == "unknown"
     assert {type(result.verdict) for result in report.obligations} == {Proved, Unknown}
 
