@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from accordant.inference import portfolio
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
 from accordant.pipeline import lemmas
@@ -94,3 +95,18 @@ def test_the_end_of_inference_is_announced_while_the_search_goes_on(
     result = run("verify", spec, "--jobs", "1")
     assert events == ["infer", "wait"]
     assert "out of candidates for caused. Only the search for a bug goes on" in result.err
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("command", ["verify", "infer"])
+def test_lemmas_that_do_not_carry_over_give_the_original_a_turn(command, tmp_path, monkeypatch):
+    (spec := tmp_path / "spec.accord").write_text(RELAY)
+
+    def find(model, options, *rest):
+        if options.simplify:
+            return Found((SECOND,), True, simplified=True)
+        return real(model, options, *rest)
+
+    real = portfolio.find
+    monkeypatch.setattr(portfolio, "find", find)
+    assert run(command, spec, "--jobs", "1", "--no-cache").code == 0

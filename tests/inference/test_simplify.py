@@ -159,6 +159,60 @@ def test_half_of_the_votes_do_not_elect_one_leader():
     assert status(">=") != "proved"
 
 
+ORDERED = """protocol F
+network fifo
+request Go()
+message A()
+message B()
+role Sender single never crashes:
+    gone: bool
+    on request Go when not gone:
+        gone := true
+        broadcast A() to Receiver
+        broadcast B() to Receiver
+role Receiver never crashes:
+    a: bool
+    b: bool
+    on A(): a := true
+    on B(): b := true
+safety caused: forall r: Receiver: r.b implies Sender.gone
+invariant ordered_: forall r: Receiver: r.b implies r.a
+"""
+
+
+@pytest.mark.ci
+def test_an_invariant_that_needs_the_links_is_not_given_up():
+    assert is_proved(rewritten(ORDERED))
+
+
+THRESHOLDS = """protocol Two
+parameter f: 3 * f < total Node
+quorum Some of Node: size >= f + 1
+quorum Most of Node: size >= 2 * f + 1
+message Echo()
+role Node:
+    echoes: set Node
+    ready: bool
+    done: bool
+    timer go
+    on timeout go: broadcast Echo() to Node
+    on Echo() from n:
+        echoes += n
+        if size(echoes) >= f + 1:
+            ready := true
+        if size(echoes) >= 2 * f + 1:
+            done := true
+safety done_is_ready: forall n: Node: n.done implies n.ready
+invariant backed: forall n: Node: n.ready implies exists m: Node: m in n.echoes
+invariant real: forall q: Some, n, m: Node: m in q and m in n.echoes implies sent Echo() from m
+"""
+
+
+@pytest.mark.ci
+def test_a_proof_that_compares_two_thresholds_keeps_its_arithmetic():
+    assert verify(rewritten(THRESHOLDS).model, CHECK).status == "proved"
+
+
 RAFTS = {
     "statistic": (
         ("    votes: set Server\n", "    votes: set Server\n    elections: int\n"),

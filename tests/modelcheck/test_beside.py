@@ -100,11 +100,11 @@ def test_both_searches_get_the_time_limit_unless_an_option_says_less(
 ) -> None:
     searches, attempts, find = [], [], found._find
 
-    def unlucky(one: Any, options: VerifyOptions, progress: Any, seconds: float) -> Found:
+    def unlucky(one: Any, options: VerifyOptions, progress: Any, seconds: float, *rest) -> Found:
         attempts.append((options.seed, seconds))
         if len(attempts) < 3:
             return Found((), False, "the search made no progress")
-        return find(one, options, progress, seconds)
+        return find(one, options, progress, seconds, *rest)
 
     monkeypatch.setattr(found, "_find", unlucky)
     monkeypatch.setattr(found, "Beside", lambda *q: searches.append(Scripted(*q)) or searches[-1])

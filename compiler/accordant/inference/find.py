@@ -81,7 +81,7 @@ class Options:
 
     `native`: whether instances may be compiled. `name`: under which the `cache` has the lemmas of
     the last search, if this one is to begin with them. `swapped`: whether to begin with the kind of
-    search that seems less suited to the model.
+    search that seems less suited to the model. `simplify`: whether to search simplified models too.
     """
 
     seconds: float = 120.0
@@ -92,6 +92,7 @@ class Options:
     native: bool = True
     name: str = ""
     swapped: bool = False
+    simplify: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +104,8 @@ class Found:
     is the name of a claim, `open` a step that breaks it, from a state that nothing excludes.
     `proved` are the safety properties that they do suffice for. `nearly` are a few further lemmas
     that hold in all samples and that an open claim needs, but that are not proved. `exhausted`:
-    every search ended before its time did.
+    every search ended before its time did. `simplified`: the proof was of a simplified model, so
+    the verifier may reject it.
     """
 
     invariants: tuple[Declaration, ...]
@@ -114,6 +116,7 @@ class Found:
     proved: tuple[str, ...] = ()
     nearly: tuple[Declaration, ...] = ()
     exhausted: bool = False
+    simplified: bool = False
 
 
 def find(
@@ -134,7 +137,10 @@ def find(
 
 def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Found:
     """Search in the promising simplifications of a model, in the model, and in the other ones."""
-    deadline, simpler = Deadline(options.seconds), [*simplifications(model)]
+    deadline, simpler = (
+        Deadline(options.seconds),
+        [*simplifications(model)] if options.simplify else [],
+    )
     share, exhausted = deadline.within(options.seconds * _SIMPLIFIED), True
 
     def attempt(simple: Simplified, seconds: float) -> Found:
@@ -143,7 +149,8 @@ def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Fo
             if scope is not None and seconds > 0:
                 progress("trying a simplified model")
                 found = _search(simple.model, scope, own, progress, simple)
-                return replace(found, invariants=(*simple.quorums, *found.invariants))
+                invariants = *simple.quorums, *found.invariants
+                return replace(found, invariants=invariants, simplified=True)
         return Found((), False)
 
     def original(seconds: float) -> Found:
@@ -435,7 +442,9 @@ class _Finding(_Problem):
         return evidence
 
     def _is_safe(self, evidence: Evidence) -> bool:
-        return all(evidence.holds(p.formula) for p in self.model.properties if p.kind == "safety")
+        """Whether the samples satisfy safety; in a simplified model, the spec's invariants too."""
+        own = (p for p in self.model.properties if p.kind == "safety" or self.simple is not None)
+        return all(evidence.holds(p.formula) for p in own)
 
     def _search(
         self, scope: Scope, evidence: Evidence, kind: Callable[..., Search] = Search

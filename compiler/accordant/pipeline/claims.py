@@ -34,7 +34,7 @@ from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import assumptions, work_of
 from accordant.prove.corollaries import Corollaries
 from accordant.prove.facts import contradictory, prove_facts, usable
-from accordant.prove.obligations import Obligations, Task
+from accordant.prove.obligations import Obligations, Task, uses_sums
 from accordant.prove.options import Progress as Progress
 from accordant.prove.options import VerifyOptions as VerifyOptions
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, closure, dependencies, solve
@@ -131,7 +131,7 @@ class _Verification:
         self.facts = prove_facts(model, options.cache)
         self.axioms = usable(model, self.facts)
         progress(0, 1, "generating proof obligations")
-        self.work = work_of(model, self.axioms)
+        self.work = work_of(model, self.axioms, counted=True)
         self.corollaries = Corollaries(self.work, self._solve)
         self.beside = _BESIDE_SECONDS
         self.failed_at = float("inf")
@@ -312,6 +312,14 @@ class _Verification:
             work = advise(replace(work, tasks=hard))
             self.work = replace(self.work, model=work.model)  # greater efforts follow them too
         solved |= {one.task: one for one in self._solve(work, noted=True)}
+        open_ = {_key(task): task for task in tasks if not isinstance(solved[task].outcome, Proved)}
+        if open_ and uses_sums(self.model) and not uses_sums(self.work.model):
+            # Sizes were read as quorums, which loses their arithmetic.
+            work = work_of(self.model, self.axioms)
+            work = replace(work, tasks=tuple(task for task in work.tasks if _key(task) in open_))
+            for one in self._solve(work, "short"):
+                if isinstance(one.outcome, Proved):
+                    solved[open_[_key(one.task)]] = one
         return [solved[task] for task in tasks]
 
     def _selected(self, one: Task | ObligationResult, names: Set[str]) -> bool:
@@ -343,7 +351,7 @@ class _Verification:
     @cached_property
     def without_lemmas(self) -> dict[tuple[str, str, str | None], Task]:
         """The tasks in which no assertion is given, by `_key`."""
-        plain = work_of(self.model, self.axioms, lemmas=False)
+        plain = work_of(self.model, self.axioms, lemmas=False, counted=True)
         return {_key(task): task for task in plain.tasks}
 
     def _note(self, task: Task, verdict: Verdict, seconds: float) -> None:

@@ -12,7 +12,7 @@ from msgspec import structs
 
 from accordant import library
 from accordant.cache import Cache, default_directory
-from accordant.deadline import budget
+from accordant.deadline import Deadline, budget
 from accordant.describe.infer import inference
 from accordant.diagnostics import Source
 from accordant.document.proofs import Inference
@@ -45,15 +45,21 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
     proofs = None if settings.cache is False else Cache(default_directory())
     with budget(time), interruptible(give_up=None):
         found = Found(remembered(one, proofs), True)
-        if not found.invariants:
-            searching = time - min(_REPORT_SECONDS, time / 20)
-            options = Options(searching, settings.seed, jobs, proofs, name=os.path.abspath(path))
-            found = find_with_rivals(one.model, options, jobs - 1, partial(call.advance, 0, 1))
+        end = Deadline(time - min(_REPORT_SECONDS, time / 20))
         again = VerifyOptions(
             time, jobs, cache=proofs, search=False, instances=False, objects=False
         )
-        if found.complete and (why := _objection(extended(one, found.invariants), again)):
-            found = Found(found.invariants, False, why)
+        for simplify in (True, False):  # the lemmas of a simplified model may not carry over
+            if not found.invariants or found.simplified:
+                name = os.path.abspath(path)
+                options = Options(
+                    end.remaining, settings.seed, jobs, proofs, name=name, simplify=simplify
+                )
+                found = find_with_rivals(one.model, options, jobs - 1, partial(call.advance, 0, 1))
+            if found.complete and (why := _objection(extended(one, found.invariants), again)):
+                found = Found(found.invariants, False, why, simplified=found.simplified)
+            if found.complete or not found.simplified or end.remaining <= 0:
+                break
         if found.complete:
             keep(one.model, found.invariants, proofs)
         failed = None if found.complete else _failed(one, found, again, call)

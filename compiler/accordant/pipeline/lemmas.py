@@ -246,12 +246,17 @@ def _verify_with_found(
         hints = counterexample_sizes(one.model, report.obligations)
         with Beside(one.model, names, searching, hints, options.endless) as search:
             open_ = {result.property.name for result in unproved}
-            found = _attempts(one, options, search, progress, seconds, open_)
-            if found is not None and (found.complete or open_ <= {*found.proved}):
-                complete = _verify_with(one, found.invariants, options, progress)
-                if _is_proved(complete):
-                    keep(one.model, found.invariants, options.cache)
-                    return _report_rest(complete, on_verdict, waiting.reported)
+            end = Deadline(seconds)
+            for simplify in (True, False):  # the lemmas of a simplified model may not carry over
+                left = seconds if simplify else end.remaining
+                found = _attempts(one, options, search, progress, left, open_, simplify)
+                if found is not None and (found.complete or open_ <= {*found.proved}):
+                    complete = _verify_with(one, found.invariants, options, progress)
+                    if _is_proved(complete):
+                        keep(one.model, found.invariants, options.cache)
+                        return _report_rest(complete, on_verdict, waiting.reported)
+                if found is None or not found.simplified or end.remaining < _LEAST:
+                    break
             if found is not None:
                 report = _with_some_proved(one, found, report, options, progress)
                 inferred = report.inferred
@@ -426,13 +431,14 @@ def _attempts(
     progress: Progress,
     seconds: float,
     wanted: Set[str],
+    simplify: bool,
 ) -> Found | None:
     """Infer with one seed after another while `search` runs; return the best result.
 
     Which lemmas come first is a matter of luck, and some lead nowhere. See also `find_beside`.
     """
     deadline = Deadline(seconds)
-    best = find_beside(one, options, search, progress, seconds)
+    best = find_beside(one, options, search, progress, seconds, simplify)
     first = max(_LEAST, seconds - deadline.remaining)
     for retries in count():
         if best is None or best.complete or wanted <= {*best.proved}:
@@ -445,7 +451,7 @@ def _attempts(
             break
         # The cache would make it start from the lemmas that have led nowhere.
         options = replace(options, seed=options.seed + _SEED_STEP, cache=None)
-        found = find_beside(one, options, search, progress, deadline.remaining)
+        found = find_beside(one, options, search, progress, deadline.remaining, simplify)
         if found is None or found.complete or len(found.proved) > len(best.proved):
             best = found
     return best
@@ -456,12 +462,17 @@ class _Refuted(Exception):
 
 
 def find_beside(
-    one: Compiled, options: VerifyOptions, search: Beside, progress: Progress, seconds: float
+    one: Compiled,
+    options: VerifyOptions,
+    search: Beside,
+    progress: Progress,
+    seconds: float,
+    simplify: bool = False,
 ) -> Found | None:
     """Infer invariants; return None as soon as `search` has a counterexample."""
     checked = _until_found(search, progress)  # for where inference cannot be interrupted
     try:
-        return unless(search.found, lambda: _find(one, options, checked, seconds))
+        return unless(search.found, lambda: _find(one, options, checked, seconds, simplify))
     except _Refuted:
         return None
 
@@ -508,12 +519,16 @@ def _name(result: Result) -> object:
     return (result.kind, result.name) if isinstance(result, FactResult) else id(result)
 
 
-def _find(one: Compiled, options: VerifyOptions, progress: Progress, seconds: float) -> Found:
+def _find(
+    one: Compiled, options: VerifyOptions, progress: Progress, seconds: float, simplify: bool
+) -> Found:
     from accordant.inference.find import Options
     from accordant.inference.portfolio import find_with_rivals
 
     name = os.path.abspath(one.source.path)
-    chosen = Options(seconds, options.seed, options.jobs, options.cache, name=name)
+    chosen = Options(
+        seconds, options.seed, options.jobs, options.cache, name=name, simplify=simplify
+    )
     # One processor looks for executions; if there is no other, the portfolio waits for it.
     others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
     return find_with_rivals(one.model, chosen, others, lambda text: progress(0, 1, text), busy)

@@ -33,13 +33,15 @@ from accordant.prove.obligations import Obligations, Task, obligations
 from accordant.prove.relational import relationalise
 
 
-def work_of(model: Model, facts: Sequence[Axiom], *, lemmas: bool = True) -> Obligations:
-    """Return all that is to be shown of a model; see `obligations`."""
+def work_of(
+    model: Model, facts: Sequence[Axiom], *, lemmas: bool = True, counted: bool = False
+) -> Obligations:
+    """Return all that is to be shown of a model; see `obligations`, and `counted` for that flag."""
     switched = _switched(model)
     # A proof whose properties speak of no quorum needs its sizes as numbers.
     members = {quorum.member for quorum in model.quorums}
     mixed = any(not members.isdisjoint(symbols_of(p.formula)) for p in model.properties)
-    encoded = relationalise(with_quorum_tests(switched) if mixed else switched)
+    encoded = relationalise(with_quorum_tests(switched) if counted and mixed else switched)
     work = obligations(switched, encoded, facts, lemmas=lemmas)
     if switched is model:
         return work

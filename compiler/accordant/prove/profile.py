@@ -38,7 +38,7 @@ def profile(
     deadline = time.monotonic() + seconds
     timed = [result for result in results if result.seconds > 0]
     timed.sort(key=lambda result: -result.seconds)
-    work = work_of(model, usable(model, prove_facts(model, None)))
+    work = work_of(model, usable(model, prove_facts(model, None)), counted=True)
     theory = Theory.of(work)
     tasks = {_key(task): task for task in work.tasks}
     slowest = [result for result in timed if _key(result) in tasks][:_LOOKED_AT]
