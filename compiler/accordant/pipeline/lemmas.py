@@ -177,7 +177,7 @@ def verify_with_found(
     a quick look for one first. For what is neither proved nor refuted then, invariants are looked
     for, so many `seconds` at most, and executions beside that, as long as the options say. What is
     found first ends the other search. Inference that gives up early starts again with another seed.
-    `announce` is told when inference has ended for good, and the other search goes on.
+    `announce` is called when inference has ended, and the other search goes on.
     """
     if one.model.linearizabilities and options.objects:
 

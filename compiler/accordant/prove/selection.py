@@ -7,8 +7,7 @@ from itertools import chain, combinations, islice
 from random import Random
 from typing import Final, Literal, TypeAlias, assert_never
 
-from accordant.model.term import Quantified, subterms, symbols_of
-from accordant.prove.direct_attempts import is_close
+from accordant.model.term import Quantified, Term, subterms, symbols_of
 from accordant.prove.fragment import adds_no_cycle, alternations, functions
 from accordant.prove.obligations import Hypothesis, Task
 from accordant.prove.theory import Theory
@@ -186,6 +185,12 @@ class Selector:
             return h.name != task.obligation.name, -sum(spoken) / max(1, len(spoken))
 
         yield from ((*universal, one) for one in sorted(rest, key=distance)[:_MANY])
+
+
+def is_close(hypothesis: Term, goal: Term) -> bool:
+    """Whether a hypothesis mentions no messages or tallies other than those of a goal."""
+    others = symbols_of(hypothesis) - symbols_of(goal)
+    return not any(s.is_history or (s.holder and len(s.arguments) > 1) for s in others)
 
 
 def _has_exists(hypothesis: Hypothesis) -> bool:

@@ -32,8 +32,8 @@ from accordant.model.tags import padding_invariants
 from accordant.model.term import Symbol, Term, symbols_of
 from accordant.modelcheck.scope import Scope
 from accordant.prove.direct import Direct, Reach, Tactic
-from accordant.prove.direct_attempts import is_close
 from accordant.prove.obligations import Question
+from accordant.prove.selection import is_close
 
 _PROBES = 25
 """The executions that are used to recognise the shape."""
