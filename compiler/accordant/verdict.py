@@ -229,11 +229,11 @@ class Finding(Struct, frozen=True):
 class PropertyResult(Struct, frozen=True):
     """The one verdict on a declared property, or on an `assert` (of kind `assertion`).
 
-    `proved` only if every obligation of it, and of every invariant it leans on, is. `execution`
+    `proved` only if every obligation of it, and of every invariant it depends on, is. `execution`
     is set where it was searched for. `rests_on`: the places of what the spec assumes of the
     environment, if the proof uses it. `fails`: an obligation of its own is not proved. `found`: how
-    many invariants that nobody wrote the proof of the spec has. `leans_on`: the names of the facts,
-    properties and assertions that its own proofs use, in the order of the spec. `others`:
+    many invariants that nobody wrote the proof of the spec has. `depends_on`: the names of the
+    facts, properties and assertions that its own proofs use, in the order of the spec. `others`:
     executions that break it in other ways, if they were asked for.
     """
 
@@ -243,7 +243,7 @@ class PropertyResult(Struct, frozen=True):
     rests_on: tuple[Span, ...] = ()
     fails: bool = False
     found: int = 0
-    leans_on: tuple[str, ...] = ()
+    depends_on: tuple[str, ...] = ()
     others: tuple[Reachable, ...] = ()
 
 
@@ -452,8 +452,8 @@ class Profile(Struct, frozen=True):
 class Report(Struct, frozen=True):
     """Everything `verify` found out about one spec. `seconds` is the whole time.
 
-    `given`: the names of the properties that proofs lean on and that were not looked at, since only
-    actions were selected.
+    `given`: the names of the properties that proofs depend on and that were not looked at, since
+    only actions were selected.
     """
 
     model: Model

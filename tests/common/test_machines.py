@@ -67,7 +67,7 @@ def test_a_worker_that_is_lost_costs_no_result(cluster: Any) -> None:
 
     pool = Machines(*address(cluster))
     try:
-        there = solve(work, crew=pool, on_result=lose)
+        there = solve(work, pool=pool, on_result=lose)
     finally:
         pool.close()
     assert [(a.task, a.outcome) for a in there] == [(a.task, a.outcome) for a in solve(work)]

@@ -188,7 +188,7 @@ class Comparison:
         leaning = {key_of(obligation): frozenset[str]() for obligation in proof.work.untouched}
         for answer in proof.answers:
             if isinstance(answer.outcome, Proved):
-                leaning[key_of(answer.obligation)] = answer.leans_on
+                leaning[key_of(answer.obligation)] = answer.depends_on
         for key, excuses in seen.refuted.items():
             self.counts["obligations with a counterexample"] += 1
             wrong = key[0] in proved or (key in leaning and not leaning[key] & excuses)

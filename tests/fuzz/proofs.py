@@ -87,7 +87,7 @@ class Quick(_Verification):
         self.answers: list[Answer] = []
 
     def _solve(
-        self, work: Obligations, effort: Effort = "glance", *, noted: bool = False
+        self, work: Obligations, effort: Effort = "quick", *, noted: bool = False
     ) -> list[Answer]:
         tasks = sorted(work.tasks, key=lambda t: key_of(t.obligation) in self.refuted)[::-1]
         work_, cache = replace(work, tasks=tuple(tasks)), self.options.cache
@@ -116,7 +116,7 @@ class QuickUpgrade(_Proof):
         except _Enough:
             return self.unknown("the versions' invariants do not prove it")
 
-    def _glance(self, model: Model) -> None:
+    def _short_search(self, model: Model) -> None:
         raise _Enough
 
 

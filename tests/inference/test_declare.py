@@ -12,8 +12,8 @@ from accordant.inference.printing.grouping import meanings
 from accordant.model.forms import members
 from accordant.model.term import conjunction, negation
 from accordant.pipeline.lemmas import extended
-from accordant.prove.blocking import FrugalChase
-from accordant.prove.instantiation import Chase
+from accordant.prove.blocking import BlockingInstantiation
+from accordant.prove.instantiation import Instantiation
 from accordant.prove.obligations import normal_form
 from accordant.prove.rules import Signature
 
@@ -42,7 +42,10 @@ def test_lemmas_that_are_said_together_say_no_more_and_no_less(name: str) -> Non
         ]
         for given, then in directions:
             formulas = [normal_form(x, members(model)) for x in (*singles, given, negation(then))]
-            results = (kind(signature, formulas, []).run(inf) for kind in (FrugalChase, Chase))
+            results = (
+                kind(signature, formulas, []).run(inf)
+                for kind in (BlockingInstantiation, Instantiation)
+            )
             assert any(r.status == "unsat" for r in results), said[groups.index(lemmas)].text
 
 

@@ -139,7 +139,7 @@ def statuses(text):
 def test_safety_is_a_corollary_of_the_invariants():
     result = statuses(COUNTER)["not_ahead"]
     assert result.status == "proved"
-    assert {"heard_before", "grows"} <= {*result.leans_on}
+    assert {"heard_before", "grows"} <= {*result.depends_on}
 
 
 def test_a_corollary_of_a_false_invariant_is_not_proved():

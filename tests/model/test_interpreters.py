@@ -65,7 +65,7 @@ from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
 from accordant.modelcheck.scope import Scope
 from accordant.native.engine import Engine, Limits
 from accordant.native.source import write
-from accordant.prove.instantiation import Chase
+from accordant.prove.instantiation import Instantiation
 from accordant.prove.rules import Signature
 from accordant.prove.translate import Translator
 from hypothesis import given, settings
@@ -307,7 +307,7 @@ def smt_rules(case: Case) -> Iterator[Value]:
         fixed = [*closure, case.diagram(state, names)]
         for formula in case.formulas:
             normal = negation_normal(lift_conditionals(formula))
-            result = Chase(signature, [*fixed, normal], []).run(math.inf, horizon=100)
+            result = Instantiation(signature, [*fixed, normal], []).run(math.inf, horizon=100)
             yield {"sat": True, "unsat": False}[result.status]
 
 

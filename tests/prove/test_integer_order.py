@@ -21,7 +21,7 @@ from accordant.model.term import (
     forall,
     negation,
 )
-from accordant.prove.instantiation import WORK, Chase
+from accordant.prove.instantiation import WORK, Instantiation
 from accordant.prove.integer_order import IntegerOrder
 from accordant.prove.obligations import hypothesis, normal_form
 
@@ -38,7 +38,7 @@ def is_refuted(formulas: Sequence[Term], given: Sequence[Term] = ()) -> bool:
         [normal_form(formula, ENUMS) for formula in formulas],
         [hypothesis(f"given {i}", formula, ENUMS) for i, formula in enumerate(given)],
     )
-    chase = Chase(signature, own, [(h, 1) for h in hypotheses])
+    chase = Instantiation(signature, own, [(h, 1) for h in hypotheses])
     return chase.run(math.inf, work=WORK // 20).status == "unsat"
 
 

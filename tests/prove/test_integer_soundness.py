@@ -126,7 +126,7 @@ def check(seed: int) -> tuple[int, int]:
     obligations = 0
     while True:  # drop what is not proved, until the rest is inductive
         work = work_of(model, ())
-        answers = solve(work, effort="glance", fails_once=True)
+        answers = solve(work, effort="quick", fails_once=True)
         open_ = tuple(a.task for a in answers if not isinstance(a.outcome, Proved))
         answers += solve(replace(work, tasks=open_[:1]), effort="short", timeout=2)
         proved = [a.obligation for a in answers if isinstance(a.outcome, Proved)]

@@ -20,7 +20,7 @@ from tests.prove.integer_specs import PROVED, TWINS, Twin, text_of
 def unproved(model: Model, only: str | None = None, cache: Cache | None = None) -> set[str]:
     work = work_of(model, ())
     tasks = tuple(task for task in work.tasks if only in (None, task.obligation.name))
-    effort: Effort = "short" if only is None else "glance"
+    effort: Effort = "short" if only is None else "quick"
     answers = solve(replace(work, tasks=tasks), effort=effort, cache=cache, fails_once=True)
     return {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
 
@@ -83,7 +83,7 @@ def test_the_cache_tells_literals_and_summands_apart(tmp_path: Path) -> None:
 
 
 def test_a_proof_depends_on_the_invariants_that_bound_its_summands() -> None:
-    answers = solve(work_of(model_of(text_of("crashes")), ()), effort="glance")
+    answers = solve(work_of(model_of(text_of("crashes")), ()), effort="quick")
     used = {name for a in answers if a.obligation.name == "held_was_taken" for name in a.core}
     assert "held_not_negative" in used
 

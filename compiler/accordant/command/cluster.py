@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import Any
 
 from accordant_runtime.cluster.backup import back_up_remotely, back_up_what_is_down, restore
-from accordant_runtime.cluster.cluster import Cluster, Happening
+from accordant_runtime.cluster.cluster import Cluster, ClusterEvent
 from accordant_runtime.cluster.control import Command, ControlServer, order
 from accordant_runtime.cluster.errors import ClusterFailure, Unanswered
 from accordant_runtime.cluster.plan import Layout, hold, sizes
 from accordant_runtime.cluster.replacement import replace
-from accordant_runtime.cluster.view import from_json, line, print_happening, table, watch
+from accordant_runtime.cluster.view import from_json, line, print_event, table, watch
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Module
 from accordant_runtime.host.config import ConfigError, read_config
@@ -243,9 +243,9 @@ def _check_answered(module: Module, answers: Mapping[str, object]) -> None:
 async def _up(options: argparse.Namespace) -> int:
     live = sys.stdout.isatty()
 
-    def notice(happening: Happening) -> None:
+    def notice(event: ClusterEvent) -> None:
         if not live:
-            print_happening(happening)
+            print_event(event)
 
     try:
         if options.app is not None:

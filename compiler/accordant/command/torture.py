@@ -189,14 +189,14 @@ def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
 def _torture(
     options: argparse.Namespace, plan: TortureOptions, directory: Path, random: bool
 ) -> Result:
-    from accordant_runtime.cluster.view import happening_line
+    from accordant_runtime.cluster.view import event_line
 
     from accordant.testing.torture import judge_history, torture, torture_randomly
 
     async def run() -> tuple[Result, list[Operation]]:
         hooks: dict[str, Any] = {
             "ending": _first_interrupt(),
-            "notice": lambda happening: print(happening_line(happening), file=log, flush=True),
+            "notice": lambda event: print(event_line(event), file=log, flush=True),
             "advance": lambda seconds: advance(int(seconds), int(plan.seconds), "s"),
         }
         if random:

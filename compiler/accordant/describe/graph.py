@@ -57,7 +57,7 @@ def proof_graph(report: Report) -> dict[str, Node]:
             name,
             one.property.kind,
             status if one.status == "unknown" else one.status,
-            again.get(name, one).leans_on or one.leans_on,
+            again.get(name, one).depends_on or one.depends_on,
             tuple(failed.get(name, ())),
             _text(lemmas, name, one.property.span),
             one.property.span,

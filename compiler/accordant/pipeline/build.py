@@ -35,7 +35,7 @@ from accordant.validation.result import Check
 from accordant.verdict import Report, Status
 
 if TYPE_CHECKING:
-    from accordant_common.workers.pool import Crew
+    from accordant_common.workers.pool import WorkerPool
 
     from accordant.pipeline.upgrade_verdicts import Checked
 
@@ -293,7 +293,7 @@ def _may_build(report: Report) -> bool:
     return report.status in BUILT or bool(report.open_claims)
 
 
-def _upgrade(plan: Plan, settings: VerifySettings, pool: Crew | None, call: Call) -> _Proof:
+def _upgrade(plan: Plan, settings: VerifySettings, pool: WorkerPool | None, call: Call) -> _Proof:
     from accordant.pipeline.upgrade_modes import check_upgrade, upgrade_document
     from accordant.upgrade.deployment import limits
 

@@ -13,7 +13,7 @@ from accordant.errors import UsageError
 from accordant.options.kinds import dask_address
 
 if TYPE_CHECKING:
-    from accordant_common.workers.pool import Crew
+    from accordant_common.workers.pool import WorkerPool
 
     from accordant.diagnostics import Diagnostic, Source
     from accordant.document.common import Document
@@ -86,7 +86,7 @@ def processes(jobs: int | None) -> int:
 
 
 @contextmanager
-def worker_pool(workers: str | None) -> Iterator[Crew | None]:
+def worker_pool(workers: str | None) -> Iterator[WorkerPool | None]:
     """Connect to the Dask cluster at an address, if one is given."""
     if workers is None:
         yield None

@@ -190,7 +190,7 @@ class _Verification:
             self.on_verdict(fact)
         answers, results = self._answers()
         results = [
-            structs.replace(result, uses=answer.leans_on, corollary=answer.corollary)
+            structs.replace(result, uses=answer.depends_on, corollary=answer.corollary)
             for answer, result in zip(answers, results, strict=True)
         ]
         depends = dependencies(answers)
@@ -292,13 +292,13 @@ class _Verification:
                 return answers, results
             for task in tasks:
                 self._note(task, Unknown("out of time"), 0.0)
-            found = self._glance(tasks)
+            found = self._first_attempts(tasks)
             results += self._results(found)
             answers += found
             self._show_without_lemmas(answers, results)
             self._without_unproved(answers, results)
 
-    def _glance(self, tasks: Sequence[Task]) -> list[Answer]:
+    def _first_attempts(self, tasks: Sequence[Task]) -> list[Answer]:
         """Return the first answers. Histories call for corollaries, and for hints."""
         advise = None
         if (advisor := self.options.advisor) and lacks_hints(self.model):
@@ -307,7 +307,7 @@ class _Verification:
         solved = self.corollaries.beforehand(tasks, advise)
         work = replace(self.work, tasks=tuple(task for task in tasks if task not in solved))
         if advise is not None:
-            solved |= {one.task: one for one in self._solve(work, "peek", noted=True)}
+            solved |= {one.task: one for one in self._solve(work, "triage", noted=True)}
             hard = tuple(t for t in work.tasks if not isinstance(solved[t].outcome, Proved))
             work = advise(replace(work, tasks=hard))
             self.work = replace(self.work, model=work.model)  # greater efforts follow them too
@@ -337,7 +337,7 @@ class _Verification:
 
     def _given(self, answers: Sequence[Answer], covered: Set[str]) -> tuple[str, ...]:
         """Return the properties that proofs depend on and that were not looked at."""
-        used = frozenset[str]().union(*(answer.leans_on for answer in answers)) - covered
+        used = frozenset[str]().union(*(answer.depends_on for answer in answers)) - covered
         return tuple(p.name for p in self._claims() if p.name in used)
 
     def _claims(self) -> Iterator[Property]:
@@ -358,7 +358,7 @@ class _Verification:
         self.answered[_key(task)] = ObligationResult(task.obligation, verdict, seconds)
 
     def _solve(
-        self, work: Obligations, effort: Effort = "glance", *, noted: bool = False
+        self, work: Obligations, effort: Effort = "quick", *, noted: bool = False
     ) -> list[Answer]:
         done = 0
 
@@ -372,9 +372,9 @@ class _Verification:
         return solve(
             work,
             seed=self.options.seed,
-            timeout=max(0.1, self.left if effort == "glance" else self.patience),
+            timeout=max(0.1, self.left if effort == "quick" else self.patience),
             jobs=self.options.jobs,
-            crew=self.options.crew,
+            pool=self.options.pool,
             cache=self.options.cache,
             on_result=count,
             effort=effort,
@@ -388,16 +388,16 @@ class _Verification:
         first look is too short; the smallest goal then goes through both before the others do.
         """
         found: dict[int, Verdict] = {}
-        self._derive(answers, found, "glance")
+        self._derive(answers, found, "quick")
         seconds = self.options.counterexample_seconds
         self._refute(answers, found, min(_FIRST_LOOK, seconds), None)
         self._derive(answers, found, "short")
         hard = sorted({*range(len(answers))} - {*found}, key=lambda i: (_size(answers[i]), i))
         for group, longer in [(hard[:1], _LONGER), (hard[1:], 1)] if hard[3:] else [(hard, 1)]:
-            self._try(answers, found, "on to short", group)
+            self._try(answers, found, "short only", group)
             self._derive(answers, found, "short")
             self._refute(answers, found, seconds * longer, group)
-        self._try(answers, found, "on to long", hard)
+        self._try(answers, found, "long only", hard)
         for i, answer in enumerate(answers):
             if i not in found:
                 found[i] = self._larger_counterexample(answer) or _settled(answer)
@@ -472,7 +472,7 @@ class _Verification:
             again = [
                 i
                 for i, answer in enumerate(answers)
-                if answer.obligation.name not in out and not out.isdisjoint(answer.leans_on)
+                if answer.obligation.name not in out and not out.isdisjoint(answer.depends_on)
             ]
             if not again:
                 return
@@ -495,9 +495,9 @@ class _Verification:
                 seed=self.options.seed,
                 timeout=self.left - until,
                 jobs=self.options.jobs,
-                crew=self.options.crew,
+                pool=self.options.pool,
                 cache=self.options.cache,
-                effort="glance",
+                effort="quick",
                 fails_once=True,
             )
             for i, answer in zip(again, found, strict=True):
@@ -582,7 +582,7 @@ class _Verification:
                     fails=name in failing,
                 )
             used_first = depends.get(name, frozenset()) - {name}
-            result = structs.replace(result, leans_on=tuple(n for n in order if n in used_first))
+            result = structs.replace(result, depends_on=tuple(n for n in order if n in used_first))
             found.append(result)
             self.on_verdict(result)
         return tuple(found)
@@ -633,7 +633,7 @@ class _Verification:
         names = [name for name in names if name not in self._led_to] if len(names) > 1 else []
         if len(names) > 1:
             self.progress(0, 1, f"searching for counterexamples to {names[0]} and others")
-            seconds = min(self.options.search_seconds, self.options.glance, self.left)
+            seconds = min(self.options.search_seconds, self.options.claim_search_seconds, self.left)
             self.search.look(names, seconds / 4 * len(names))
 
     def _execution(self, property_: Property, fails: bool, refuted: bool) -> Reachable | NotReached:
@@ -643,7 +643,9 @@ class _Verification:
         # What the user wants and a step breaks is worth more time than what the induction
         # needs, and than what is only left unproved since it depends on something else.
         share = 1.0 if fails and property_.kind != "invariant" else 0.25
-        seconds = min(self.options.search_seconds * share, self.options.glance, self.left)
+        seconds = min(
+            self.options.search_seconds * share, self.options.claim_search_seconds, self.left
+        )
         if not refuted:
             return self.search.find_violation(property_.name, seconds)
         begun, left = time.monotonic(), max(0.0, self.beside) if fails else 0.0

@@ -225,7 +225,7 @@ def _verify_with_found(
     waiting = _Waiting(on_verdict)
     quick = options
     if seconds >= _LEAST:
-        quick = replace(options, glance=max(_LEAST, _FIRST_SEARCH / max(1, wanted)))
+        quick = replace(options, claim_search_seconds=max(_LEAST, _FIRST_SEARCH / max(1, wanted)))
     report = verify(one.model, quick, progress, waiting)
     facts = missing_facts_of(one, (), report, options)
     if facts and seconds >= _LEAST:
@@ -387,11 +387,11 @@ def _with_some_proved(
         new = again.get(old.property.name)
         if new is None:
             return old
-        own = tuple(name for name in new.leans_on if name not in attempt.inferred.names)
+        own = tuple(name for name in new.depends_on if name not in attempt.inferred.names)
         if new.status == "proved":
-            return structs.replace(new, leans_on=own)
+            return structs.replace(new, depends_on=own)
         return structs.replace(
-            old, leans_on=own or old.leans_on, fails=old.property.name in failing
+            old, depends_on=own or old.depends_on, fails=old.property.name in failing
         )
 
     properties = tuple(map(merged, report.properties))

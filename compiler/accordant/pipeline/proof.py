@@ -24,7 +24,7 @@ from accordant.pipeline.time_limit import out_of_time
 from accordant.verdict import Report, Result
 
 if TYPE_CHECKING:
-    from accordant_common.workers.pool import Crew
+    from accordant_common.workers.pool import WorkerPool
 
 _PROFILE_SECONDS = 20.0
 """How long proving the slowest obligations again may take, however little time is left."""
@@ -33,7 +33,7 @@ _PROFILE_SECONDS = 20.0
 def prove(
     one: Compiled,
     settings: VerifySettings,
-    pool: Crew | None,
+    pool: WorkerPool | None,
     call: Call,
     on_verdict: Callable[[Result], None] = lambda result: None,
     *,
@@ -60,7 +60,10 @@ def prove(
 
 
 def options_of(
-    settings: VerifySettings, pool: Crew | None, only: tuple[str, ...] = (), search: bool = True
+    settings: VerifySettings,
+    pool: WorkerPool | None,
+    only: tuple[str, ...] = (),
+    search: bool = True,
 ) -> VerifyOptions:
     """Return the prover's options."""
     cached = settings.cache is not False and not settings.profile
@@ -74,7 +77,7 @@ def options_of(
         search=search,
         search_seconds=_search_seconds(settings),
         endless=settings.search is None,
-        crew=pool,
+        pool=pool,
         liveness_states=settings.liveness_states,
     )
 

@@ -39,7 +39,7 @@ from accordant.upgrade.deployment import limits
 from accordant.verdict import Reachable, Report
 
 if TYPE_CHECKING:
-    from accordant_common.workers.pool import Crew
+    from accordant_common.workers.pool import WorkerPool
 
 _ROLLING_SHARE = 0.7
 """How much of the time goes into rolling, when a full stop may have to be checked afterwards."""
@@ -48,11 +48,11 @@ _ROLLING_SHARE = 0.7
 def check_upgrade(
     plan: Plan,
     settings: VerifySettings,
-    pool: Crew | None,
+    pool: WorkerPool | None,
     call: Call,
     *,
     search: bool = True,
-    first: Callable[[VerifySettings, Crew | None], Report] | None = None,
+    first: Callable[[VerifySettings, WorkerPool | None], Report] | None = None,
 ) -> Checked:
     """Verify an upgrade. Without `search`, no counterexample to the new version is looked for.
 

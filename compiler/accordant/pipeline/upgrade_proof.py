@@ -179,7 +179,7 @@ class _Proof:
                 if not self._filter(composed.lemmas, lost, known).failed:
                     return self._proved(_with(known))
         real = exact(_only(composed.model, self._required), self._stops, self._newly_reliable)
-        if (found := self._glance(real)) is not None:
+        if (found := self._short_search(real)) is not None:
             return self._refuted(confirmed(real, found))
         starts: dict[_Lost, Filtered] = {}
         for lost in losses:
@@ -190,11 +190,11 @@ class _Proof:
         if dropped := sorted(self._written - starts[losses[0]].kept):
             self._notes.append(f"Not inductive, so not used: {', '.join(dropped)}.")
         keeping = forgetting(_only(composed.model, self._required), self._stops, losses[0])
-        if len(losses) > 1 and self._glance(keeping) is not None:
+        if len(losses) > 1 and self._short_search(keeping) is not None:
             del starts[losses[0]]
         return self._inferred(real, starts, min(seconds, time_left()))
 
-    def _glance(self, model: Model) -> Reachable | None:
+    def _short_search(self, model: Model) -> Reachable | None:
         self._progress(0, 1, "searching for a counterexample")
         seconds = min(_FIRST_SEARCH, self._options.search_seconds, time_left())
         found = Search(model).find_violation(None, seconds)

@@ -28,7 +28,7 @@ from accordant.pipeline.upgrade_plan import Plan, plan_of
 from accordant.verdict import NotReached, Reachable, Report, Result, Unknown, report_so_far
 
 if TYPE_CHECKING:
-    from accordant_common.workers.pool import Crew
+    from accordant_common.workers.pool import WorkerPool
 
     from accordant.pipeline.upgrade_verdicts import Checked
 
@@ -66,7 +66,7 @@ def _verify(
     one: Compiled,
     plan: Plan | None,
     settings: VerifySettings,
-    pool: Crew | None,
+    pool: WorkerPool | None,
     call: Call,
     keep: Keep,
 ) -> Verification:
@@ -112,7 +112,7 @@ class _Stream:
         empty = verification(report_so_far(one.model, ()), one.source.path)
         self._document = replace(empty, status=UNFINISHED)
 
-    def prove(self, settings: VerifySettings, pool: Crew | None) -> Report:
+    def prove(self, settings: VerifySettings, pool: WorkerPool | None) -> Report:
         """Return the report. After an interrupt, show the verdicts that were held back."""
         try:
             return prove(self._one, settings, pool, self._call, self._add)

@@ -62,10 +62,10 @@ class Attempt(NamedTuple):
         return self.engine in ("model-based", "blocking")
 
 
-PEEK: Final[tuple[Effort, ...]] = ("peek",)
-FIRST: Final[tuple[Effort, ...]] = ("glance", "short", "long")
-SHORT: Final[tuple[Effort, ...]] = ("short", "long", "on to short")
-LONG: Final[tuple[Effort, ...]] = ("long", "on to long")
+TRIAGE: Final[tuple[Effort, ...]] = ("triage",)
+FIRST: Final[tuple[Effort, ...]] = ("quick", "short", "long")
+SHORT: Final[tuple[Effort, ...]] = ("short", "long", "short only")
+LONG: Final[tuple[Effort, ...]] = ("long", "long only")
 
 TINY, SMALL, MEDIUM, LARGE = 30_000, 100_000, 500_000, 2_000_000
 """Budgets in Z3's steps. The last is about half a second."""
@@ -74,9 +74,9 @@ _MODEL_BASED: Final[tuple[Engine, ...]] = ("model-based", "blocking")
 
 
 def _first_order() -> Iterator[Attempt]:
-    yield Attempt(PEEK, "cached", "model-based", WORK // 6)
-    yield Attempt(PEEK, "stratified", "z3", TINY)
-    yield Attempt(PEEK, "all", "model-based", WORK // 10)
+    yield Attempt(TRIAGE, "cached", "model-based", WORK // 6)
+    yield Attempt(TRIAGE, "stratified", "z3", TINY)
+    yield Attempt(TRIAGE, "all", "model-based", WORK // 10)
     # Inference has found the proofs that hints are about in these ways.
     yield Attempt(FIRST, "all", "z3", TINY, when="hinted")
     for work, engine in product((WORK // 6, WORK), _MODEL_BASED):
@@ -148,7 +148,7 @@ def _maps() -> Iterator[Attempt]:
         if row.opened:
             yield row._replace(laws=Strength.EXTENSIONAL)
         elif row.efforts == FIRST and row.engine == "both ways" and row.total:
-            yield row._replace(efforts=("glance",), laws=Strength.EXTENSIONAL)
+            yield row._replace(efforts=("quick",), laws=Strength.EXTENSIONAL)
 
 
 def _direct() -> Iterator[Attempt]:

@@ -17,16 +17,16 @@ import z3
 from accordant.finite.structure import Row
 from accordant.model.term import BOOL, Term, Var
 from accordant.prove.ground_model import Candidate, Name
-from accordant.prove.instantiation import Chase
+from accordant.prove.instantiation import Instantiation
 from accordant.prove.obligations import Hypothesis
 from accordant.prove.rules import Rule, Signature
 
 _MANY = 6
-"""Elements of a sort beyond which `TightChase` wishes for fewer."""
+"""Elements of a sort beyond which `TightInstantiation` wishes for fewer."""
 
 
-class FrugalChase(Chase):
-    """Finds small models sooner than a `Chase`, and most proofs later."""
+class BlockingInstantiation(Instantiation):
+    """Finds small models sooner than a `Instantiation`, and most proofs later."""
 
     def __init__(
         self,
@@ -74,7 +74,7 @@ class FrugalChase(Chase):
         return answer
 
 
-class TightChase(FrugalChase):
+class TightInstantiation(BlockingInstantiation):
     """Wishes the same of the values of functions: for a model that is to be looked at."""
 
     def _check(self) -> int:

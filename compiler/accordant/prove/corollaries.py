@@ -48,9 +48,9 @@ class Corollaries:
         names = dict.fromkeys(task.obligation.name for task in tasks if has_histories(model))
         for name in (p.name for p in model.properties if p.kind == "safety" and p.name in names):
             work = replace(consequence(self._work, name), properties=premises)
-            (proof,) = self._solve(work, "glance")
+            (proof,) = self._solve(work, "quick")
             if advise is not None and not isinstance(proof.outcome, Proved):
-                (proof,) = self._solve(advise(work), "glance")
+                (proof,) = self._solve(advise(work), "quick")
             if isinstance(proof.outcome, Proved):
                 self._derived.add(name)
                 own = (task for task in tasks if task.obligation.name == name)

@@ -34,10 +34,10 @@ from accordant.model.term import (
 )
 from accordant.prove.allocator import keep_memory
 from accordant.prove.attempts import SMALL, Attempt, Engine
-from accordant.prove.blocking import FrugalChase
+from accordant.prove.blocking import BlockingInstantiation
 from accordant.prove.collection_encoding import Collections
 from accordant.prove.direct import Direct, Tactic
-from accordant.prove.instantiation import Chase
+from accordant.prove.instantiation import Instantiation
 from accordant.prove.integer_order import IntegerOrder
 from accordant.prove.obligations import (
     Hypothesis,
@@ -269,7 +269,7 @@ class Engines:
         ranked = [
             (h, int(h.name != task.obligation.name and h.digest not in laws)) for h in hypotheses
         ]
-        kind = FrugalChase if attempt.engine == "blocking" else Chase
+        kind = BlockingInstantiation if attempt.engine == "blocking" else Instantiation
         search = kind(signature, formulas, ranked, self._seed + attempt.seed)
         result = search.run(time.monotonic() + seconds, attempt.horizon, attempt.budget)
         if self._counts is not None:

@@ -77,7 +77,7 @@ class Houdini:
                 parts[index]._filter(failed, finish)
         count = sum(len(part._answers) for part in parts)
         proofs = tuple(
-            ObligationResult(a.obligation, a.outcome, a.seconds, a.leans_on)
+            ObligationResult(a.obligation, a.outcome, a.seconds, a.depends_on)
             for part in parts
             for a in part._answers
             if isinstance(a.outcome, Proved)
@@ -104,13 +104,11 @@ class Houdini:
                 i
                 for i, answer in enumerate(answers)
                 if answer.obligation.name not in failed
-                and not (_holds(answer) and self._dropped.isdisjoint(answer.leans_on))
+                and not (_holds(answer) and self._dropped.isdisjoint(answer.depends_on))
             ]
             if not due:
                 break
-            for i, answer in zip(
-                due, self._solve([answers[i] for i in due], "glance"), strict=True
-            ):
+            for i, answer in zip(due, self._solve([answers[i] for i in due], "quick"), strict=True):
                 answers[i] = answer
             open_ = [i for i in due if not _holds(answers[i]) and answers[i].outcome != NOT_ASKED]
             for obligation in self._failures(answers, open_):
@@ -124,7 +122,7 @@ class Houdini:
         work = self._current()
         tasks = tuple(exclusion(work, a) for a in work.model.actions if a.name in names)
         return any(
-            map(_holds, self._solve([Answer(t, NOT_ASKED, (), 0.0) for t in tasks], "glance"))
+            map(_holds, self._solve([Answer(t, NOT_ASKED, (), 0.0) for t in tasks], "quick"))
         )
 
     def _failures(self, answers: list[Answer], open_: Sequence[int]) -> list[Obligation]:
@@ -148,7 +146,7 @@ class Houdini:
                 if finder.find(obligation, max(0.0, min(_LOOK, time_left()))) is None:
                     break
                 false.append(obligation)
-        efforts: tuple[Effort, ...] = () if false else ("on to short", "on to long")
+        efforts: tuple[Effort, ...] = () if false else ("short only", "long only")
         for effort in efforts:
             found = self._solve([answers[i] for i in open_], effort)
             for i, answer in zip(open_, found, strict=True):
@@ -181,11 +179,11 @@ class Houdini:
             seed=options.seed,
             timeout=min(options.timeout, time_left()),
             jobs=options.jobs,
-            crew=options.crew,
+            pool=options.pool,
             cache=options.cache,
             on_result=count,
             effort=effort,
-            fails_once=effort == "glance",
+            fails_once=effort == "quick",
         )
 
 

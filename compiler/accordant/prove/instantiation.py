@@ -125,7 +125,7 @@ class _Instance(NamedTuple):
         return self.active.rank + self.delay + far
 
 
-class Chase:
+class Instantiation:
     """One question: whether formulas in negation normal form have a model.
 
     `instances`: how many were made of each hypothesis, by its digest; of the formulas by "".

@@ -10,7 +10,7 @@ from accordant.cache import Cache
 from accordant.modelcheck import LIVENESS_STATES
 
 if TYPE_CHECKING:
-    from accordant_common.workers.pool import Crew
+    from accordant_common.workers.pool import WorkerPool
 
     from accordant.prove.advice import Advisor
 
@@ -28,8 +28,8 @@ class VerifyOptions:
     vacuity regardless. `instances`: whether to decide scenarios,
     `possible` and `eventually`, which small instances do; without `search` only if the rest is
     proved.
-    `glance`: how long to look for an execution of each claim, if that is less than for a scenario.
-    `crew`: who proves obligations, in place of `jobs` processes here.
+    `claim_search_seconds`: a lower limit than `search_seconds` for the search of each claim.
+    `pool`: who proves obligations, in place of `jobs` processes here.
     `liveness_states`: the limit on the states of an instance for `possible`, `eventually` and
     `linearizable`. `objects`: whether to decide the latter; else marks count only as properties.
     `sizes`: the sizes and parameters that are fixed in those instances, by their names in a scope.
@@ -47,9 +47,9 @@ class VerifyOptions:
     search: bool = True
     instances: bool = True
     search_seconds: float = 60.0
-    glance: float = float("inf")
+    claim_search_seconds: float = float("inf")
     counterexample_seconds: float = 10.0
-    crew: Crew | None = None
+    pool: WorkerPool | None = None
     liveness_states: int = LIVENESS_STATES
     sizes: tuple[tuple[str, int], ...] = ()
     objects: bool = True

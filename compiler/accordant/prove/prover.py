@@ -118,7 +118,7 @@ class Prover:
                 and len(hypotheses) == len(usable)
                 and (attempt.engine == "z3" or (model_based and table == "first-order"))
                 and attempt.when != "hinted"
-                and effort != "peek"
+                and effort != "triage"
             )
             bare = attempt._replace(efforts=(), hypotheses="all", when="", movable=False)
             key = bare, whole, *(h.digest for h in hypotheses)

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeAlias, Union
 
 from accordant_common.workers.local import Processes
-from accordant_common.workers.pool import Crew, Job, Lost, Piece
+from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool
 
 from accordant.cache import Cache
 from accordant.prove.cache_keys import Seals
@@ -74,7 +74,7 @@ class Answer:
         return self.task.obligation
 
     @property
-    def leans_on(self) -> frozenset[str]:
+    def depends_on(self) -> frozenset[str]:
         """The names of all that must be proved for the proof to count: assertions as well."""
         return frozenset((*self.core, *self.task.given))
 
@@ -83,7 +83,7 @@ def dependencies(answers: Sequence[Answer]) -> dict[str, set[str]]:
     """Return by name what the proofs of a property or assertion depend on."""
     found: dict[str, set[str]] = {}
     for answer in answers:
-        found.setdefault(answer.obligation.name, set()).update(answer.leans_on)
+        found.setdefault(answer.obligation.name, set()).update(answer.depends_on)
     return found
 
 
@@ -109,7 +109,7 @@ def solve(
     effort: Effort = "short",
     first_failure: bool = False,
     fails_once: bool = False,
-    crew: Crew | None = None,
+    pool: WorkerPool | None = None,
 ) -> list[Answer]:
     """Prove the tasks of `work`; return an answer for each, in their order.
 
@@ -117,9 +117,9 @@ def solve(
     how many solvers run at once. `on_result` is called in this thread with each answer as it
     comes. `effort`: `short` gives up early, so that a false obligation is soon left to the
     search for a counterexample; for what that search leaves open, ask again with `long` and
-    `dataclasses.replace(work, tasks=…)`. `glance` gives up sooner still, where nothing is lost by
+    `dataclasses.replace(work, tasks=…)`. `quick` gives up sooner still, where nothing is lost by
     it. `first_failure`: once a task is not proved, the others are `Unknown`, since they are not
-    asked. `fails_once`: the same, but only for the others of the same property. `crew`: who solves,
+    asked. `fails_once`: the same, but only for the others of the same property. `pool`: who solves,
     in place of `jobs` processes here. On an exception, `KeyboardInterrupt` among them, no process
     is left behind.
     """
@@ -154,7 +154,7 @@ def solve(
         return work.tasks[index].obligation.name not in failed
 
     with closing(
-        _findings(work, open_tasks, near, seed, deadline, jobs, effort, crew, wanted)
+        _findings(work, open_tasks, near, seed, deadline, jobs, effort, pool, wanted)
     ) as findings:
         for index, finding in findings:
             task = work.tasks[index]
@@ -200,7 +200,7 @@ def _findings(
     deadline: float,
     jobs: int,
     effort: Effort,
-    crew: Crew | None,
+    pool: WorkerPool | None,
     wanted: Callable[[int], bool],
 ) -> Generator[tuple[int, Finding], None, None]:
     """Yield the finding for each index that is still `wanted` when it is due, in any order."""
@@ -210,9 +210,9 @@ def _findings(
     from accordant.prove.worker import Setup
 
     theory = Theory.of(work)
-    alone = (crew is None and jobs <= 1) or len(indices) <= _FEW
+    alone = (pool is None and jobs <= 1) or len(indices) <= _FEW
     waiting = deque(indices)
-    if alone or (crew is None and effort == "glance"):
+    if alone or (pool is None and effort == "quick"):
         prover, until = Prover(theory, seed), time.process_time() + _ALONE
         if not alone:
             waiting = deque(sorted(indices, key=lambda index: len(work.tasks[index].symbols)))
@@ -229,7 +229,7 @@ def _findings(
         sorted(waiting, key=lambda index: -len(work.tasks[index].symbols)),
         near,
         deadline,
-        crew or Processes(min(jobs, len(waiting))),
+        pool or Processes(min(jobs, len(waiting))),
         effort,
         wanted,
     )
@@ -241,11 +241,11 @@ def _shared(
     indices: Sequence[int],
     near: Callable[[int], tuple[frozenset[str], ...]],
     deadline: float,
-    crew: Crew,
+    pool: WorkerPool,
     effort: Effort,
     wanted: Callable[[int], bool],
 ) -> Iterator[tuple[int, Finding]]:
-    """Yield what the processes of a crew find out."""
+    """Yield what the processes of a pool find out."""
     from accordant.prove.prover import Finding
     from accordant.prove.worker import Question, begin
 
@@ -258,7 +258,7 @@ def _shared(
 
     late = Finding("late", frozenset(), "out of time", 0.0)
     waiting = dict.fromkeys(indices)
-    with closing(crew.share(Job(begin, setup), questions(), deadline=deadline)) as answers:
+    with closing(pool.share(Job(begin, setup), questions(), deadline=deadline)) as answers:
         for piece, found in answers:
             index = piece.content.number
             del waiting[index]

@@ -10,9 +10,9 @@ from accordant.model.sorts import DeclaredSort
 from accordant.model.term import Element, Sort, Symbol
 from accordant.prove.obligations import Hypothesis, Obligations
 
-Effort = Literal["peek", "glance", "short", "long", "on to short", "on to long"]
-"""How much is tried, least first. `on to` leaves out the attempts of the effort before, which were
-made in vain. `peek` sorts out the obligations for which hints are worth asking."""
+Effort = Literal["triage", "quick", "short", "long", "short only", "long only"]
+"""How much is tried, least first. `… only` leaves out the attempts of the effort before, which
+have failed. `triage` sorts out the obligations for which hints are worth asking."""
 
 
 @dataclass(frozen=True, slots=True)

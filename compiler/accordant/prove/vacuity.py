@@ -207,7 +207,7 @@ def vacuity_of_part(
         properties=tuple(p for p in work.properties if p.name not in unproved),
         tasks=tuple(exclusion(work, action) for action in unseen),
     )
-    answers = solve(exclusions, timeout=max(0.5, deadline - time.monotonic()), effort="glance")
+    answers = solve(exclusions, timeout=max(0.5, deadline - time.monotonic()), effort="quick")
     evidence = Evidence(
         seen=seen,
         looked="random executions",

@@ -86,13 +86,13 @@ def from_json(data: Iterable[Mapping[str, Any]]) -> list[NodeStatus]:
     ]
 
 
-def print_happening(event: ClusterEvent) -> None:
-    """Print what has happened as a line."""
-    print(happening_line(event), flush=True)
+def print_event(event: ClusterEvent) -> None:
+    """Print an event as a line."""
+    print(event_line(event), flush=True)
 
 
-def happening_line(event: ClusterEvent) -> str:
-    """Return what has happened with its time."""
+def event_line(event: ClusterEvent) -> str:
+    """Return an event with its time."""
     return f"{time.strftime('%H:%M:%S', time.localtime(event.time))} {event.text}"
 
 
@@ -101,7 +101,7 @@ async def watch(cluster: Cluster, end: asyncio.Event) -> None:
     with Live(console=Console(file=sys.stdout), auto_refresh=False) as live:
         while not end.is_set():
             statuses = await cluster.status()
-            last = [Text(happening_line(h), style="dim") for h in cluster.events[-_SHOWN:]]
+            last = [Text(event_line(h), style="dim") for h in cluster.events[-_SHOWN:]]
             live.update(Group(table(statuses), Text(), *last), refresh=True)
             try:
                 async with asyncio.timeout(_REFRESH_SECONDS):

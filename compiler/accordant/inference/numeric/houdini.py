@@ -267,7 +267,7 @@ class Houdini(Ledger, Selection[Claim, Task]):
         hypotheses = (*own, *work.properties)
         theory = replace(Theory.of(work), properties=hypotheses)
         until = time.monotonic() + min(self.deadline.remaining, _PROVER_SECONDS)
-        finding = Prover(theory, 0).prove(task, "glance", (), until)
+        finding = Prover(theory, 0).prove(task, "quick", (), until)
         if finding.status == "unsat":
             self._keep(task, given, finding.core)
         self.deadline.check()

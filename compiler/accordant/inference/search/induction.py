@@ -23,8 +23,8 @@ from accordant.inference.search.ledger import Ledger
 from accordant.inference.selection import self_supporting
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Apply, Or, Quantified, Term, Var, children, symbols_of
-from accordant.prove.blocking import FrugalChase, TightChase
-from accordant.prove.instantiation import HORIZON, WORK, Chase, Result
+from accordant.prove.blocking import BlockingInstantiation, TightInstantiation
+from accordant.prove.instantiation import HORIZON, WORK, Instantiation, Result
 from accordant.prove.obligations import Task
 from accordant.prove.prover import Prover, Theory
 from accordant.prove.quick import Quick
@@ -57,7 +57,10 @@ class Proofs(Ledger):
         self._quick = Quick(self._signature)
         self._tried: set[tuple[str, frozenset[Claim]]] = set()  # in vain, by `_quick`
         self.derived: set[Claim] = set()  # by `follows`
-        self._kinds: list[type[Chase]] = [Chase, FrugalChase]  # the luckier first
+        self._kinds: list[type[Instantiation]] = [
+            Instantiation,
+            BlockingInstantiation,
+        ]  # the luckier first
         self._failed: tuple[Task, Mapping[Claim, int], Result] | None = None
 
     def needed(
@@ -183,7 +186,7 @@ class Proofs(Ledger):
         ranks: Mapping[Claim, int],
         horizon: int,
         effort: int,
-        kinds: list[type[Chase]],
+        kinds: list[type[Instantiation]],
     ) -> Result:
         """Let chases of some kinds take turns. One that finds a proof is put first."""
         work = self._work
@@ -194,7 +197,7 @@ class Proofs(Ledger):
                 (self._encode(c)[1], n) for c, n in ranks.items() if not isinstance(c, Assertion)
             ]
         until = time.monotonic() + self.deadline.remaining
-        begun: dict[type[Chase], Chase] = {}
+        begun: dict[type[Instantiation], Instantiation] = {}
         found, going = Result("unknown"), [*kinds]
         for share in range(_TURN, effort + 1, _TURN):
             for kind in [*going]:
@@ -253,7 +256,7 @@ class Proofs(Ledger):
         own = (dataclasses.replace(self._encode(c)[1], name="other" * ranks[c]) for c in given)
         theory = dataclasses.replace(Theory.of(work), properties=(*own, *work.properties))
         until = time.monotonic() + min(self.deadline.remaining, _INSISTING)
-        finding = Prover(theory, 0).prove(task, "short" if long else "glance", (), until)
+        finding = Prover(theory, 0).prove(task, "short" if long else "quick", (), until)
         if finding.status == "unsat":
             self._keep(task, given, finding.core)
         return finding.status == "unsat"
@@ -267,13 +270,17 @@ class Proofs(Ledger):
         task, ranks, result = self._failed
         action, horizon = task.obligation.action, HORIZON
         if result.status == "sat" and self._cells(result) > _CELLS // 10:
-            tight = self._chase(task, ranks, horizon, WORK // 2, [TightChase, FrugalChase])
+            tight = self._chase(
+                task, ranks, horizon, WORK // 2, [TightInstantiation, BlockingInstantiation]
+            )
             result = min(tight, result, key=self._cells) if tight.status == "sat" else result
         while result.status == "unknown" or self._cells(result) > _CELLS:
             horizon -= 1
             if not (horizon and nearer):
                 return None
-            result = self._chase(task, ranks, horizon, WORK // 2, [TightChase, Chase])
+            result = self._chase(
+                task, ranks, horizon, WORK // 2, [TightInstantiation, Instantiation]
+            )
         model = result.last
         if action is None or model is None:
             return None

@@ -1,4 +1,4 @@
-"""Every state of small instances, each visited by one process of a crew."""
+"""Every state of small instances, each visited by one process of a pool."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, replace
 
-from accordant_common.workers.pool import Crew, CrewError, Job, Lost, Piece
+from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool, WorkerPoolError
 
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.exhaustive import (
@@ -31,7 +31,7 @@ class _Answer:
 
 
 def explore_shared(
-    crew: Crew,
+    pool: WorkerPool,
     model: Model,
     options: ExploreOptions,
     watch: Callable[[int], None] = lambda visited: None,
@@ -55,7 +55,7 @@ def explore_shared(
 
     job = Job(_begin, (model, replace(options, saved=None, resume=False)))
     try:
-        with closing(crew.share(job, pieces(), deadline=until)) as answers:
+        with closing(pool.share(job, pieces(), deadline=until)) as answers:
             for piece, answer in answers:
                 turn = piece.content
                 if not isinstance(answer, Lost):
@@ -66,7 +66,7 @@ def explore_shared(
                     ending = "time"
                 else:
                     reason = answer.reason or "its process exited, possibly out of memory"
-                    raise CrewError(f"with {turn.scope.describe(model)}: {reason}")
+                    raise WorkerPoolError(f"with {turn.scope.describe(model)}: {reason}")
                 watch(len(schedule.seen))
     except KeyboardInterrupt:
         ending = "interrupted"

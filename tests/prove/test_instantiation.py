@@ -28,9 +28,9 @@ from accordant.model.term import (
     negation,
 )
 from accordant.prove.assumed import work_of
-from accordant.prove.blocking import FrugalChase, TightChase
+from accordant.prove.blocking import BlockingInstantiation, TightInstantiation
 from accordant.prove.facts import prove_facts, usable
-from accordant.prove.instantiation import Chase, Result
+from accordant.prove.instantiation import Instantiation, Result
 from accordant.prove.obligations import Obligations, Task, hypothesis, total_digest
 from accordant.prove.rules import Signature
 from accordant.prove.translate import Translator
@@ -67,8 +67,10 @@ def formula(chance: random.Random, bound: Sequence[Var], depth: int) -> Term:
     return chance.choice([conjunction((one, other)), disjunction((one, other)), Iff(one, other)])
 
 
-@pytest.mark.parametrize("kind", [Chase, FrugalChase, TightChase])
-def test_random_formulas_are_what_the_solver_and_the_evaluator_say(kind: type[Chase]) -> None:
+@pytest.mark.parametrize("kind", [Instantiation, BlockingInstantiation, TightInstantiation])
+def test_random_formulas_are_what_the_solver_and_the_evaluator_say(
+    kind: type[Instantiation],
+) -> None:
     chance, answers = random.Random(1), Counter[str]()
     signature, translator = Signature((RED, NEAR, MATE, ONE), (), {}), Translator({})
     for _ in range(80):
@@ -86,22 +88,22 @@ def test_random_formulas_are_what_the_solver_and_the_evaluator_say(kind: type[Ch
     assert min(answers["sat"], answers["unsat"]) > 15
 
 
-def test_a_frugal_chase_takes_as_many_elements_as_it_must() -> None:
+def test_blocking_takes_as_many_elements_as_it_must() -> None:
     """Each thing is near another, which is not near it: no fewer than three will do."""
     x, y = Var("x", THING), Var("y", THING)
     one_way = conjunction((Apply(NEAR, (x, y)), negation(Apply(NEAR, (y, x)))))
     each = Quantified("forall", (x,), Quantified("exists", (y,), one_way))
     question = Signature((RED, NEAR), (), {}), [Apply(RED, (x,))], [(hypothesis("", each, {}), 1)]
-    assert Chase(*question).run(math.inf).status == "horizon"
-    frugal = FrugalChase(*question)
-    assert frugal.run(math.inf, work=3).status == "unknown"
-    result = frugal.run(math.inf)
+    assert Instantiation(*question).run(math.inf).status == "horizon"
+    blocking = BlockingInstantiation(*question)
+    assert blocking.run(math.inf, work=3).status == "unknown"
+    result = blocking.run(math.inf)
     assert result.status == "sat"
     assert result.last is not None
     assert len(result.last.state.carriers[THING]) == 3
 
 
-def chased(path: str) -> tuple[Obligations, list[tuple[Task, Result]]]:
+def attempted(path: str) -> tuple[Obligations, list[tuple[Task, Result]]]:
     model = compile_spec(path).model
     work = work_of(model, usable(model, prove_facts(model, None)))
     signature = Signature(work.model.symbols, work.total, work.members)
@@ -109,13 +111,13 @@ def chased(path: str) -> tuple[Obligations, list[tuple[Task, Result]]]:
     for task in work.tasks:
         given = (*work.axioms, *work.properties) if task.inductive else work.axioms
         ranked = [(one, int(one.name != task.obligation.name)) for one in given]
-        found.append((task, Chase(signature, task.formulas, ranked).run(math.inf)))
+        found.append((task, Instantiation(signature, task.formulas, ranked).run(math.inf)))
     return work, found
 
 
 def test_paxos_is_proved_and_cores_have_what_goes_without_saying() -> None:
     """The cache takes a core for all that a proof leans on."""
-    work, results = chased("specs/paxos.accord")
+    work, results = attempted("specs/paxos.accord")
     assert {result.status for _, result in results} == {"unsat"}
     digests = {one.name: one.digest for one in (*work.axioms, *work.properties)}
     for task, result in results:
@@ -127,7 +129,7 @@ def test_paxos_is_proved_and_cores_have_what_goes_without_saying() -> None:
 
 @pytest.mark.parametrize("name", ["one_phase_paxos", "paxos_volatile_promise"])
 def test_what_is_wrong_has_a_model(name: str) -> None:
-    _, results = chased(f"specs/flawed/{name}.accord")
+    _, results = attempted(f"specs/flawed/{name}.accord")
     assert "sat" in {result.status for _, result in results}
 
 
@@ -135,7 +137,7 @@ def test_what_is_wrong_has_a_model(name: str) -> None:
 def test_a_constant_may_have_any_name(name: str) -> None:
     other = Var("other", THING)
     differs = Quantified("exists", (other,), negation(Equal(other, Var(name, THING))))
-    assert Chase(Signature((), (), {}), [differs], []).run(math.inf).status == "sat"
+    assert Instantiation(Signature((), (), {}), [differs], []).run(math.inf).status == "sat"
 
 
 def test_constants_of_two_sorts_may_have_one_name() -> None:
@@ -144,13 +146,13 @@ def test_constants_of_two_sorts_may_have_one_name() -> None:
         Apply(less, tuple(map(Var, names, less.arguments)))
         for less, names in zip(orders, ("pq", "qp"), strict=True)
     )
-    assert Chase(Signature(orders, (), {}), [both], []).run(math.inf).status == "sat"
+    assert Instantiation(Signature(orders, (), {}), [both], []).run(math.inf).status == "sat"
 
 
 def test_one_value_is_not_leaned_on_unless_it_is_given() -> None:
     one, other = Var("p", THING), Var("q", THING)
     two = [Apply(RED, (one,)), Apply(RED, (other,)), negation(Equal(one, other))]
-    assert Chase(Signature((RED,), (RED,), {}), two, []).run(math.inf).status == "unknown"
+    assert Instantiation(Signature((RED,), (RED,), {}), two, []).run(math.inf).status == "unknown"
 
 
 def test_a_search_with_more_loops_than_fit_in_one_function_still_yields() -> None:
