@@ -113,8 +113,9 @@ def test_a_repair_never_takes_the_snapshot_of_another_node(tmp_path: Path) -> No
     async def body(nodes: Replicas) -> None:
         await nodes.start(Store, tuning=replicated.Tuning(log_entries=10))
         await nodes["s1"].put("a")
-        await nodes["s1"].items
-        nodes.runners["s1"].service.machine.instance.items["a"] = "of s1"
+        machine = nodes.runners["s1"].service.machine
+        await until(lambda: "a" in machine.instance.items)  # the leader may have answered first
+        machine.instance.items["a"] = "of s1"
         await nodes["s2"].put("b")
         assert "diverged" in await nodes.failure("s1")
         for number in range(40):
