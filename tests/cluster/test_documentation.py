@@ -142,6 +142,7 @@ def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> 
             admin.run(block(NODES, "sh", "members add").replace("s2", id))
         listed = json.loads(admin.run("accordant members list --json"))
         assert [m["id"] for m in listed if m["state"] in ("leader", "voter")] == list(nodes)
+        assert all(m["status"] == m["state"] for m in listed)
         return running
 
     def lose(*ids: str) -> None:

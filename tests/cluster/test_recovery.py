@@ -170,6 +170,9 @@ def test_no_backup_is_made_without_permission_space_or_leader_or_of_damaged_data
         hasty = Administration(read_config(site.file("admin", "r1")), seconds=0.1)
         with pytest.raises(TimeoutError, match="there is no leader"):
             await back_up_remotely(hasty, target)
+        hasty = Administration(read_config(site.file("admin", "r1")), timeout=0.1)
+        with pytest.raises(TimeoutError, match=r"not done after 0\.1 s: there is no leader"):
+            await back_up_remotely(hasty, target)
         assert not list(tmp_path.glob("backup*"))
 
     run(tmp_path, RAFT, test)

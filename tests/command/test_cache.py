@@ -142,7 +142,8 @@ def test_clear_deletes_entries_and_nothing_else(work):
     for path in own:
         path.parent.mkdir(exist_ok=True)
         shutil.copy("once.accord", path)
-    assert json.loads(run("cache", "--json", "--cache=.").out)["kinds"]["reports"]["files"] == 1
+    shown = json.loads(run("cache", "--json", "--cache=.").out)
+    assert (shown["status"], shown["kinds"]["reports"]["files"]) == ("ok", 1)
     assert run("cache", "clear", "--cache=.").out.splitlines()[-1].startswith("0.0 of 512 MB")
     assert all(path.exists() for path in own)
 

@@ -85,6 +85,7 @@ def test_a_cluster_is_driven_from_elsewhere(tmp_path: Path) -> None:
             ("n1", "up", ["n2"]),
             ("n2", "up", ["n1"]),
         ]
+        assert [one["status"] for one in found] == ["up", "up"]
         assert found[0]["variables"] == {"epoch": "#0", "value": "#0", "leaving": "#0"}
         repairs: list[tuple[str, ...]] = [("heal",), ("release", "1", "2")]
         for words in repairs:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import time
 from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from accordant.pipeline.interpreted import Interpreted
 from accordant.pipeline.upgrade_plan import Plan
 from accordant.proofcheck import solvers
 from accordant.proofcheck.certificate import Refused
+from msgspec.structs import replace
 
 from tests.command.running import FORGETFUL, ONCE, run
 
@@ -350,3 +352,23 @@ def test_build_writes_no_module_for_a_false_proof():
     result = run("build", "forgetful.accord", "once.accord", "--no-cache")
     assert (result.code, DISBELIEF in result.err) == (70, True)
     assert [path.name for path in Path("generated").iterdir()] == ["once.py"]
+
+
+@pytest.mark.parametrize("command", [("verify", "--check"), ("build",)])
+def test_the_checks_get_the_time_that_the_proof_has_left(monkeypatch, command):
+    clock, certify, verify = time.monotonic, rechecks.certify, proof.verify_with_found
+    left = []
+
+    def slow_proof(*arguments):
+        report = verify(*arguments)
+        monkeypatch.setattr(time, "monotonic", lambda: clock() + 600)
+        return replace(report, seconds=600)
+
+    def noted(one, report, options, *more):
+        left.append(options.until - time.monotonic())
+        return certify(one, report, options, *more)
+
+    monkeypatch.setattr(proof, "verify_with_found", slow_proof)
+    monkeypatch.setattr(rechecks, "certify", noted)
+    assert run(*command, "once.accord", "--no-cache", "--timeout", "1000").code == 0
+    assert 0 < left[0] <= 400

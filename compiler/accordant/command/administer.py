@@ -5,12 +5,18 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
+import math
 import sys
 from dataclasses import asdict
 from functools import partial
 
 from accordant_runtime.host.config import ConfigError, read_config
-from accordant_runtime.raft.administration import Administration, MembershipError, MemberStatus
+from accordant_runtime.raft.administration import (
+    SECONDS,
+    Administration,
+    MembershipError,
+    MemberStatus,
+)
 from accordant_runtime.wire.calls import ClientError
 
 from accordant.command.arguments import check_text
@@ -19,16 +25,22 @@ from accordant.errors import UsageError
 UNFINISHED = 3
 
 
+def administration(options: argparse.Namespace) -> Administration:
+    """Return the cluster that the options name. Raises `ConfigError`."""
+    return Administration(
+        read_config(options.cluster),
+        options.certificate,
+        seconds=options.timeout or SECONDS,
+        timeout=options.timeout or math.inf,
+        notice=partial(print, flush=True),
+    )
+
+
 def run(options: argparse.Namespace) -> int:
     """Carry out one of the commands of `members`; return the exit code."""
     check_text(options)
     try:
-        cluster = Administration(
-            read_config(options.cluster),
-            options.certificate,
-            seconds=options.timeout,
-            notice=partial(print, flush=True),
-        )
+        cluster = administration(options)
         if options.what == "list":
             _print(asyncio.run(cluster.members()), as_json=options.json)
         elif options.what == "add":
@@ -50,7 +62,8 @@ def run(options: argparse.Namespace) -> int:
 
 def _print(members: list[MemberStatus], *, as_json: bool) -> None:
     if as_json:
-        print(json.dumps([asdict(member) for member in members], indent=2))
+        data = [{**asdict(member), "status": member.state} for member in members]
+        print(json.dumps(data, indent=2))
         return
     rows = [("node", "role", "state", "answers", "address", "clients")]
     for m in members:

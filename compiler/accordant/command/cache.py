@@ -35,7 +35,8 @@ def run(options: argparse.Namespace) -> int:
     if options.json:
         kinds = {kind: {"files": len(own), "bytes": sum(own)} for kind, own in sizes.items()}
         data = {"directory": str(store.directory), "bytes": total, "limit": limit, "kinds": kinds}
-        print(json.dumps(data, indent=2))
+        status = "cleared" if options.action == "clear" else "ok"
+        print(json.dumps({"status": status, **data}, indent=2))
         return 0
     print(store.directory)
     for kind, own in sizes.items():

@@ -21,17 +21,18 @@ from accordant_runtime.cluster.replacement import replace
 from accordant_runtime.cluster.view import from_json, line, print_event, table, watch
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Module
-from accordant_runtime.host.config import ConfigError, read_config
+from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.process import application_factory
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
-from accordant_runtime.raft.administration import Administration, MembershipError
+from accordant_runtime.raft.administration import MembershipError
 from accordant_runtime.shared import SHARED
 from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock, StorageError
 from accordant_runtime.wire.calls import ClientError
 
 from accordant import library
 from accordant.command import upgrade
+from accordant.command.administer import administration
 from accordant.command.arguments import check_text
 from accordant.command.cluster_options import DIRECTORY
 from accordant.command.console import color
@@ -84,9 +85,7 @@ def _back_up_remotely(options: argparse.Namespace) -> int:
     if options.data != DIRECTORY:
         raise UsageError("give either --cluster or --data")
     try:
-        config = read_config(options.cluster)
-        cluster = Administration(config, options.certificate, seconds=options.timeout)
-        manifest = asyncio.run(back_up_remotely(cluster, options.backup))
+        manifest = asyncio.run(back_up_remotely(administration(options), options.backup))
     except (ClientError, ConfigError, MembershipError) as error:
         raise UsageError(str(error)) from None
     except TimeoutError as error:
@@ -198,7 +197,7 @@ def _outcome(request: str, value: Mapping[str, Any]) -> str:
 def _print_status(value: Any, *, as_json: bool) -> None:
     statuses = from_json(value)
     if as_json:
-        print(json.dumps(value, indent=2))
+        print(json.dumps([{**one, "status": one["process"]} for one in value], indent=2))
     elif sys.stdout.isatty():
         from rich.console import Console
 

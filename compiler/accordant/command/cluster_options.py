@@ -103,7 +103,7 @@ def add_cluster(
     )
     _data(backup)
     backup.file("--cluster", "the cluster file of a deployed Raft cluster, in place of --data")
-    administration_options(backup, "finding a leader, and for each part of its data")
+    administration_options(backup)
     backup.add_argument("backup", type=Path, metavar="BACKUP", help="the directory to create")
     restore = kinds.add_parser(
         "restore",

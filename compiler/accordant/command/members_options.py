@@ -51,11 +51,11 @@ def add_members(
             metavar="FILE",
             help="a cluster file with at least one running node (default cluster.toml)",
         )
-        administration_options(kind, "each stage of a change")
+        administration_options(kind)
     parser.set_defaults(run=run)
 
 
-def administration_options(parser: Parser, limited: str) -> None:
+def administration_options(parser: Parser) -> None:
     """Add the options for reaching a cluster as its administrator."""
     parser.add_argument(
         "--certificate",
@@ -66,7 +66,6 @@ def administration_options(parser: Parser, limited: str) -> None:
     parser.add_argument(
         "--timeout",
         type=seconds,
-        default=60.0,
         metavar="S",
-        help=f"time limit for {limited} (default 60)",
+        help="time limit (default: none, but at most 60 for each stage)",
     )

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from accordant.deadline import budget, time_left
 from accordant.describe.common import spec_header
 from accordant.describe.validation import validation as described
 from accordant.describe.verify import verification
@@ -203,19 +204,20 @@ def _checked(
     then taken from the existing module.
     """
     call.begin(one.model.name)
-    if compare:
-        stated = rechecks.statement_in(_read(target) or "")
-        return _validated(one, target, proof, settings, call, stated)
-    from accordant.pipeline.independent_checks import Contradicted, recheck
-
     assert proof.report is not None
-    try:
-        found = recheck(
-            one, proof.report, proof.upgrade, replace(settings, check=True), call
-        ).checks
-    except Contradicted as error:
-        return _Module("", Validated(()), f"{error} {target} is not written.")
-    module = _validated(one, target, proof, settings, call, rechecks.statement(found.checker))
+    with budget(settings.timeout - (proof.upgrade or proof.report).seconds):
+        if compare:
+            return _validated(
+                one, target, proof, settings, call, rechecks.statement_in(_read(target) or "")
+            )
+        from accordant.pipeline.independent_checks import Contradicted, recheck
+
+        checking = replace(settings, check=True)
+        try:
+            found = recheck(one, proof.report, proof.upgrade, checking, call).checks
+        except Contradicted as error:
+            return _Module("", Validated(()), f"{error} {target} is not written.")
+        module = _validated(one, target, proof, settings, call, rechecks.statement(found.checker))
     return replace(module, check=found)
 
 
@@ -228,7 +230,7 @@ def _validated(
     """
     text = _text(one, target, proof, stated + wording.statement(()))
     try:
-        found = validated(text, one, settings.timeout, settings.cache is not False, call)
+        found = validated(text, one, time_left(), settings.cache is not False, call)
     except Exception as error:  # a bug in the validator must not withhold a proved module
         if error is call.raised or os.environ.get("ACCORDANT_DEBUG"):
             raise

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from accordant.cache import Cache
 from accordant.cache.store import Store
 from accordant.certify.writing import certify
+from accordant.deadline import time_left
 from accordant.describe.independent_checks import checker
 from accordant.document import proofs as doc
 from accordant.document.status import EXIT_CODES
@@ -29,6 +30,9 @@ from accordant.verdict import Report
 
 if TYPE_CHECKING:
     from accordant.pipeline.upgrade_verdicts import Checked as Upgrade
+
+_SHARE = 0.9
+"""The proof checker's part of the time left; the interpreter and the validator come after it."""
 
 
 class Contradicted(InternalError):
@@ -49,7 +53,7 @@ def recheck(
 ) -> Rechecked:
     """Run the proof checker, and with `settings.check` the interpreter.
 
-    Raises `Contradicted`.
+    They take the time that the enclosing `budget` has left. Raises `Contradicted`.
     """
     path, interpreted = one.source.path, None
     with interruptible(give_up=None):
@@ -85,7 +89,7 @@ def _certify(
     one: Compiled, report: Report, upgrade: Upgrade | None, settings: VerifySettings, call: Call
 ) -> tuple[Certificate, Checked]:
     store = None if settings.cache is False else Store()
-    until, jobs = time.monotonic() + settings.timeout, processes(settings.jobs)
+    until, jobs = time.monotonic() + _SHARE * time_left(), processes(settings.jobs)
     proved = []
     for mode, attempt in upgrade.attempts.items() if upgrade else ():
         if attempt.proved:

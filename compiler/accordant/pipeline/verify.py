@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from accordant.deadline import budget
 from accordant.describe.verify import verification, with_verdict
 from accordant.document.proofs import Verification
 from accordant.document.status import UNFINISHED
@@ -58,7 +59,8 @@ def verify(
             call.begin(one.model.name, Warnings.of(() if settings.previous else one.warnings))
             if not settings.only or {*settings.only} & {*names_of(one.model)}:
                 own = sized_for(one.model, settings, models)
-                documents.append(_verify(one, plan, own, pool, call, keep))
+                with budget(settings.timeout):
+                    documents.append(_verify(one, plan, own, pool, call, keep))
     return documents
 
 

@@ -9,7 +9,9 @@ answer the leader and need no snapshot would not be a majority.
 from __future__ import annotations
 
 import asyncio
+import math
 import ssl
+import time
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import partial
@@ -59,9 +61,10 @@ class MemberStatus:
 class Administration:
     """The members of the cluster in which any node of `config` runs.
 
-    Under TLS, `certificate` names an administrator in the certificate directory. An operation that
-    has not finished after `seconds` raises `TimeoutError`, and may be repeated. Others raise
-    `MembershipError`, or `AccessDenied`. `notice` is called with each step that is taken.
+    Under TLS, `certificate` names an administrator in the certificate directory. An operation
+    raises `TimeoutError`, and may be repeated, if one of its stages takes more than `seconds`, or
+    once `timeout` seconds have passed since this object was made. Others raise `MembershipError`,
+    or `AccessDenied`. `notice` is called with each step that is taken.
     """
 
     def __init__(
@@ -70,8 +73,10 @@ class Administration:
         certificate: str = "admin",
         *,
         seconds: float = SECONDS,
+        timeout: float = math.inf,
         notice: Callable[[str], None] = lambda _: None,
     ) -> None:
+        self._timeout, self._end = timeout, time.monotonic() + timeout
         self._config, self._seconds, self._notice = config, seconds, notice
         self._tls: ssl.SSLContext | None = None
         if config.tls is not None:
@@ -223,10 +228,13 @@ class Administration:
         rmtree(target, ignore_errors=True)
         target.mkdir()
         try:
-            async with await Channel.open(self._addresses[id][0], self._tls, id) as channel:
+            async with (
+                asyncio.timeout(self._end - time.monotonic() if self._end < math.inf else None),
+                await Channel.open(self._addresses[id][0], self._tls, id) as channel,
+            ):
                 return leader, await receive_copy(channel, raft.term, target, self._seconds)
         except (Unavailable, Disconnected, TimeoutError) as error:
-            raise _Waiting(str(error) or f"{id} has stopped sending its data") from None
+            raise _Waiting(str(error) or f"{id} has not sent all of its data") from None
         except AccessDenied:
             raise
         except ClientError as error:
@@ -271,14 +279,16 @@ class Administration:
     # --- asking ----------------------------------------------------------------------------------
 
     async def _pursue(self, goal: Callable[[Mapping[NodeId, View]], Awaitable[_T]]) -> _T:
-        loop, pause = asyncio.get_running_loop(), _PAUSE
-        end = loop.time() + self._seconds
+        end, limit = min(
+            (time.monotonic() + self._seconds, self._seconds), (self._end, self._timeout)
+        )
+        pause = _PAUSE
         while True:
             try:
                 return await goal(await self._survey(thorough=not self._entries))
             except _Waiting as waiting:
-                if loop.time() > end:
-                    raise TimeoutError(f"not done after {self._seconds:g} s: {waiting}") from None
+                if time.monotonic() > end:
+                    raise TimeoutError(f"not done after {limit:g} s: {waiting}") from None
             await asyncio.sleep(pause)
             pause = min(1.5 * pause, 0.5)
 
