@@ -38,6 +38,10 @@ def declarations(text: str) -> list[str]:
         ("possible p: a", "(PropertyDeclaration possible p a -)"),
         ("possible p without R, S: a", "(PropertyDeclaration possible p a - [R S])"),
         ("eventually p: a leads to b", "(PropertyDeclaration eventually p (a implies b) -)"),
+        ("eventually p when stable: a leads to always b", "(PropertyDeclaration eventually p (a implies b) - true true)"),  # noqa: E501
+        ("eventually fair with fair stable without R: a leads to always", "(PropertyDeclaration eventually fair (a implies always) - [R] [stable])"),  # noqa: E501
+        ("eventually p: a leads to always or b", "(PropertyDeclaration eventually p (a implies (always or b)) -)"),  # noqa: E501
+        ("eventually p: a leads to always not b", "(PropertyDeclaration eventually p (a implies (not b)) - true)"),  # noqa: E501
         ("scenario s:\n    with a, b: R, q = 1\n    ...\n    expect violation of p", "(ScenarioDeclaration s [(Instance [(Binder [a b] R)] [[q 1]]) (OpenSteps []) (Expected p)] -)"),  # noqa: E501
         ("scenario s:\n    a: M(_) from b\n    a: request R\n    a: start\n    ... by a\n    expect true", "(ScenarioDeclaration s [(GivenStep a message (Message M [_]) b) (GivenStep a request (Message R []) -) (GivenStep a start - -) (OpenSteps [a]) (Expected true)] -)"),  # noqa: E501
         ("role R single stops", "(RoleDeclaration R true false - [] [] [] [] - true)"),

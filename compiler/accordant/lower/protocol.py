@@ -205,6 +205,9 @@ def _eventuality(storage: Storage, property_: checked.Property) -> system.Eventu
         (*(role.name for role in property_.without), *property_.timers),
         tuple(names),
         property_.span,
+        property_.stable,
+        property_.always,
+        property_.fair,
     )
 
 
@@ -318,7 +321,7 @@ class _Timers:
             shapes = tuple(self._storage.shapes.of(field.type) for field in timer.fields)
             columns = (leaf for shape in shapes for leaf in leaves(shape))
             armed = Symbol(f"armed {sort}.{timer.name}", (sort, *columns), BOOL, mutable=True)
-            found.append(system.TimerLayout(timer.name, sort, armed, crashes, shapes))
+            found.append(system.TimerLayout(timer.name, sort, armed, crashes, shapes, timer.delay))
         return tuple(found)
 
     def named(self, names: set[str]) -> list[system.TimerLayout]:

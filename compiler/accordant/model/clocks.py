@@ -47,7 +47,7 @@ class TimerLayout(Struct, frozen=True):
 
     Without clocks a timer can fire at any time, so this symbol is not among the model's own.
     `crashes`: whether nodes of the role can crash, and so lose their timers. `fields` are the
-    shapes of its fields.
+    shapes of its fields. `delay`: the least and the greatest delay, in milliseconds.
     """
 
     name: str
@@ -55,6 +55,7 @@ class TimerLayout(Struct, frozen=True):
     armed: Symbol
     crashes: bool
     fields: tuple[Flat, ...] = ()
+    delay: tuple[int, int] = (0, 0)
 
 
 class ClockLayout(Placed, frozen=True):

@@ -432,6 +432,12 @@ class Eventuality(Placed, frozen=True):
     That is so for all values of `variables`. `without` has names of roles, whose nodes need not
     take any step, and of timers, which need not run out. `names`: what the spec calls the
     variables, each with how many of them there are for it. It takes part in no proof.
+
+    With `always`, `after` has to hold in all states from some later one on. With `stable`, only
+    executions count whose network becomes stable, as docs/model-checking.md defines it. `fair` has
+    names of requests and questions. Such a request is eventually taken by a node that would accept
+    it from some point on, for each value of its fields. Such a question, if a node asks it
+    infinitely often with the same arguments, gets each answer infinitely often.
     """
 
     name: str
@@ -441,6 +447,16 @@ class Eventuality(Placed, frozen=True):
     without: tuple[str, ...] = ()
     names: tuple[tuple[str, int], ...] = ()
     span: Span | None = None
+    stable: bool = False
+    always: bool = False
+    fair: tuple[str, ...] = ()
+
+    @property
+    def provisos(self) -> str:
+        """What the spec writes between the name and the colon."""
+        lists = (("with fair", self.fair), ("without", self.without))
+        parts = (f"{word} {', '.join(names)}" for word, names in lists if names)
+        return " ".join((*["when stable"] * self.stable, *parts))
 
 
 class Linearizability(Placed, frozen=True):

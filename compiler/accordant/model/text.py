@@ -138,12 +138,13 @@ def _clocks(clocks: ClockLayout | None) -> Iterator[str]:
 
 def _eventually(eventuality: Eventuality) -> Iterator[str]:
     variables = ", ".join(f"{v.name}: {v.sort}" for v in eventuality.variables)
-    yield f"eventually {_possible(eventuality)}{f' for all {variables}' if variables else ''}"
+    parts = (eventuality.name, eventuality.provisos, variables and f"for all {variables}")
+    yield " ".join(("eventually", *filter(None, parts)))
     yield from _named("    from", eventuality.before, 4)
-    yield from _named("    to", eventuality.after, 4)
+    yield from _named("    to" + " always" * eventuality.always, eventuality.after, 4)
 
 
-def _possible(possibility: Possibility | Eventuality) -> str:
+def _possible(possibility: Possibility) -> str:
     without = ", ".join(possibility.without)
     return f"{possibility.name} without {without}" if without else possibility.name
 

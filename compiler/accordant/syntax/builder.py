@@ -59,6 +59,20 @@ class _Shared(NamedTuple):
     span: Span
 
 
+class _Proviso(NamedTuple):
+    """`when stable`, `with fair a, b` or `without a, b`, by its last keyword."""
+
+    word: str
+    names: tuple[tree.Name, ...]
+
+
+class _Progress(NamedTuple):
+    """The body of an `eventually`, and whether it is `leads to always`."""
+
+    body: tree.Expression
+    always: bool
+
+
 def _binders(parts: Sequence[object], *, unpack: bool) -> Iterator[tree.Binder | tree.SetBinder]:
     for part in parts:
         if isinstance(part, tree.Binder | tree.SetBinder):
@@ -405,7 +419,25 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         (body,) = (p for p in parts if p is not None and not isinstance(p, str | tree.Name))
         return tree.PropertyDeclaration(str(kind), name, body, doc, self._span(meta), without)
 
-    eventuality = possibility
+    def eventuality(
+        self, meta: Meta, kind: Token, name: tree.Name, *parts: _Proviso | _Progress | str | None
+    ) -> tree.PropertyDeclaration:
+        provisos = [part for part in parts if isinstance(part, _Proviso)]
+        (progress,) = (part for part in parts if isinstance(part, _Progress))
+        return tree.PropertyDeclaration(
+            str(kind),
+            name,
+            progress.body,
+            next((part for part in parts if isinstance(part, str)), None),
+            self._span(meta),
+            tuple(name for one in provisos if one.word == "without" for name in one.names),
+            stable=any(one.word == "stable" for one in provisos),
+            always=progress.always,
+            fair=tuple(name for one in provisos if one.word == "fair" for name in one.names),
+        )
+
+    def proviso(self, meta: Meta, word: Token, *names: tree.Name) -> _Proviso:
+        return _Proviso(str(word), names)
 
     def linearizable(
         self,
@@ -420,13 +452,22 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         return tree.PropertyDeclaration("linearizable", name, body, above or below, span, by=by)
 
     def progress(
-        self, meta: Meta, before: tree.Expression, leads: Token, to: Token, after: tree.Expression
-    ) -> tree.BinaryExpression:
+        self,
+        meta: Meta,
+        before: tree.Expression,
+        leads: Token,
+        to: Token,
+        always: Token | None,
+        after: tree.Expression,
+    ) -> _Progress:
         operator_span = self._span(leads).to(self._span(to))
-        return tree.BinaryExpression("implies", before, after, operator_span, self._span(meta))
+        body = tree.BinaryExpression("implies", before, after, operator_span, self._span(meta))
+        return _Progress(body, always is not None)
 
-    def all_progress(self, meta: Meta, kind: Token, *parts: object) -> tree.Quantifier:
-        return self.quantifier(meta, kind, *parts)
+    def all_progress(self, meta: Meta, kind: Token, *parts: object) -> _Progress:
+        *binders, inner = parts
+        assert isinstance(inner, _Progress)
+        return _Progress(self.quantifier(meta, kind, *binders, inner.body), inner.always)
 
     def global_ghost(
         self,

@@ -785,7 +785,8 @@ class PropertyDeclaration(Struct, frozen=True):
     """`safety p: e`, `invariant p: e`, `fact p: e`, `assume p: e` or `possible p without R, …: e`.
 
     `eventually p: a leads to b` has the body `a implies b`, under the same quantifiers. `without`
-    has the roles that this or a `possible` does without, and the timers that this does.
+    has the roles that this or a `possible` does without, and the timers that this does. `stable`,
+    `always` and `fair` stand for its `when stable`, `leads to always` and `with fair`.
     `linearizable p: Object by field` has the name of the object as its body.
     """
 
@@ -796,6 +797,9 @@ class PropertyDeclaration(Struct, frozen=True):
     span: Span
     without: tuple[Name, ...] = ()
     by: Name | None = None
+    stable: bool = False
+    always: bool = False
+    fair: tuple[Name, ...] = ()
 
 
 class VariableDeclaration(Struct, frozen=True):

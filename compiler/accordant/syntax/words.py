@@ -137,6 +137,8 @@ _AFTER_NAMES = frozenset(
     | {"REMAINDER"}
 )
 
+_AFTER_FORMULAS = frozenset(words("_NEWLINE DOC AND OR IMPLIES IFF IF IS IN INCLUDES"))
+
 # Keywords that a colon does follow.
 _BEFORE_COLON = frozenset({"START", "RECOVER", "SINGLE", "CRASHES", "STOPS"})
 
@@ -169,6 +171,13 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
         return not can_be_name(follower) or follower.type in _LINKS | _INFIXES
     if word == "LINEARIZE":  # `linearize(e)` is a call, which the checker reads as the statement
         return follower.type not in {"_NEWLINE", "DOC", "INT"} and not can_be_name(follower)
+    if word == "ALWAYS":  # a keyword only before something that cannot continue an expression
+        after = tokens[index + 2].type if index + 2 < len(tokens) else None
+        if follower.type in {"LPAR", "MINUS"}:
+            return follower.type == "MINUS" or follower.start_pos == tokens[index].end_pos
+        if follower.type in {"BEFORE", "SURVIVES"}:
+            return after not in _AFTER_NAMES | _AFTER_FORMULAS
+        return follower.type in _AFTER_NAMES | _AFTER_FORMULAS or (follower, after) == ("not", "IN")
     if word == "PASS":
         return follower.type not in {"_NEWLINE", "DOC"}
     if word == "MATCH":

@@ -268,7 +268,8 @@ class Property(Placed, frozen=True):
 
     The last two do `without` some roles, the last also without some `timers`. The body of an
     `eventually` is an `implies` under any number of `forall`. What is assumed here is assumed of
-    constants, and holds while the protocol runs.
+    constants, and holds while the protocol runs. An `eventually` may assume a `stable` network and
+    `fair` requests and questions, and may claim that its goal then `always` holds.
     """
 
     kind: Literal["safety", "invariant", "fact", "assume", "possible", "eventually"]
@@ -278,6 +279,9 @@ class Property(Placed, frozen=True):
     span: Span
     without: tuple[RoleType, ...] = ()
     timers: tuple[str, ...] = ()
+    stable: bool = False
+    always: bool = False
+    fair: tuple[str, ...] = ()
 
 
 # --- expressions -------------------------------------------------------------------------

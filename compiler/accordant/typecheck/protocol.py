@@ -490,7 +490,25 @@ class _ProtocolCheck:
                 if name not in idle and isinstance(role := self.symbols.types.role(name), RoleType)
             ),
             tuple(name.text for name in idle),
+            declaration.stable,
+            declaration.always,
+            tuple(dict.fromkeys(name.text for name in declaration.fair if self._can_be_fair(name))),
         )
+
+    def _can_be_fair(self, name: tree.Name) -> bool:
+        """Whether a name is a request, or a question with few answers; report it if not."""
+        if name.text not in self.symbols.questions:
+            return self.symbols.request(name) is not None
+        question = self.symbols.question(name)
+        if question is None or question.result == BOOL or isinstance(question.result, EnumType):
+            return True
+        self.diagnostics.error(
+            Code.TYPE_MISMATCH,
+            f"`{name.text}` cannot be fair: its answer is neither a `bool` nor an enum",
+            name.span,
+            "a fair question gets each answer again and again; ask a `bool` question first",
+        )
+        return False
 
     def _idle(self, declaration: tree.PropertyDeclaration) -> Iterator[tree.Name]:
         """Yield the names of timers that an `eventually` does without."""

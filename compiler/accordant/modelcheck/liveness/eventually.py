@@ -82,6 +82,8 @@ def decide(
 
     Raises `ReplayError` if the evaluator does not agree with what was found.
     """
+    if eventuality.stable or eventuality.always or eventuality.fair:
+        return EventualityResult(eventuality, Unknown("this form is not model checked yet"))
     plain, claim = untimed(model, (eventuality.before, eventuality.after), armed=False), eventuality
     expiries = None
     if plain is None:
