@@ -6,7 +6,7 @@ action cannot touch the property. `Unknown` is never a pass.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Literal, TypeAlias, Union
 
 from msgspec import Struct, structs
@@ -292,19 +292,32 @@ class PossibilityResult(Struct, frozen=True):
         return _seen(self.verdict)
 
 
+class LivenessProof(Struct, frozen=True):
+    """A written proof: its `obligations`, all proved; or the first that `failed`; or a `reason`.
+
+    `rests_on` are the assumptions that its own obligations use.
+    """
+
+    obligations: tuple[ObligationResult, ...] = ()
+    rests_on: tuple[Span, ...] = ()
+    failed: ObligationResult | None = None
+    reason: str = ""
+
+
 class EventualityResult(Struct, frozen=True):
-    """The verdict on an `eventually`.
+    """The verdict on an `eventually`: that of model checking, and of its `proof` if it has one.
 
     If it fails, the execution is one that goes on for ever, and is fair.
     """
 
     eventuality: Eventuality
     verdict: Union[Possible, Reachable, Unknown]
+    proof: LivenessProof | None = None
 
     @property
-    def status(self) -> Literal["holds", "refuted", "unknown"]:
-        """The verdict in a word; never `proved`, since it is about some instances."""
-        return _seen(self.verdict)
+    def status(self) -> Literal["proved", "holds", "refuted", "unknown"]:
+        """The verdict in a word: `proved` for any size, or `holds` in some instances."""
+        return "proved" if self.proof and self.proof.obligations else _seen(self.verdict)
 
 
 class LinearizabilityResult(Struct, frozen=True):
@@ -487,7 +500,9 @@ class Report(Struct, frozen=True):
     def rests_on(self) -> tuple[Span, ...]:
         """The places of what the environment has to see to, for what is proved to hold."""
         marks = (result.marks for result in self.linearizabilities if result.marks is not None)
-        found = (span for result in (*self.properties, *marks) for span in result.rests_on)
+        proofs = (result.proof for result in self.eventualities if result.proof is not None)
+        results: Iterable[PropertyResult | LivenessProof] = (*self.properties, *marks, *proofs)
+        found = (span for result in results for span in result.rests_on)
         return tuple(sorted(dict.fromkeys(found), key=lambda span: (span.line, span.column)))
 
     @property

@@ -25,11 +25,12 @@
   "scenario" "state" "timer" "union"))
 (defconst accord--keywords '(
   "after" "and" "arm" "ask" "assert" "assume" "at" "become" "before" "broadcast" "by" "byzantine"
-  "case" "clear" "const" "crash" "crashes" "disarm" "durable" "elif" "else" "exists" "expect" "for"
-  "forall" "forge" "from" "ghost" "idle" "if" "iff" "implies" "in" "includes" "initial" "is" "leads"
-  "let" "linearize" "match" "most" "never" "not" "of" "on" "or" "output" "owned" "pass" "pick"
-  "recover" "reply" "request" "requested" "require" "send" "sent" "single" "some" "start" "stops"
-  "survives" "timeout" "to" "unreachable" "violation" "volatile" "when" "where" "with" "without"))
+  "case" "choose" "clear" "const" "crash" "crashes" "disarm" "durable" "elif" "else" "exists"
+  "expect" "for" "forall" "forge" "from" "ghost" "idle" "if" "iff" "implies" "in" "includes"
+  "inductive" "initial" "is" "leads" "let" "linearize" "match" "meanwhile" "most" "never" "not" "of"
+  "on" "or" "output" "owned" "pass" "pick" "proof" "recover" "reply" "request" "requested" "require"
+  "send" "sent" "shrinks" "single" "some" "start" "stops" "survives" "timeout" "to" "unreachable"
+  "violation" "volatile" "when" "where" "with" "without"))
 (defconst accord--functions '(
   "abs" "all" "any" "deadline" "enumerate" "is_prefix" "len" "max" "min" "old" "range" "repeated"
   "size" "sum"))

@@ -30,7 +30,7 @@ def of_report(report: Report, model: Model) -> Draft:
     """Return the draft for all that a report calls proved. `model` has the linearization points."""
     marks = [one.marks for one in report.linearizabilities if one.marks is not None]
     proved = {r.property.name for r in (*report.properties, *marks) if r.status == "proved"}
-    cores = _cores(report.obligations)
+    cores = cores_of(report.obligations)
     proved |= {
         r.name for r in report.facts if r.kind == "fact" and isinstance(r.verdict, FactProved)
     }
@@ -58,13 +58,14 @@ def of_report(report: Report, model: Model) -> Draft:
 def of_induction(induction: Induction, model: Model) -> Draft:
     """Return the draft for the proof of an upgrade."""
     omitted = (p.name for p in model.properties if p.name not in induction.kept)
-    cores = _cores(induction.proofs)
+    cores = cores_of(induction.proofs)
     used = frozenset[str]().union(*cores.values())
     unused = (f.name for f in model.facts if f.name not in used and f.span is not None)
     return Draft(cores, tuple(dict.fromkeys((*omitted, *unused))))
 
 
-def _cores(results: Iterable[ObligationResult]) -> Cores:
+def cores_of(results: Iterable[ObligationResult]) -> Cores:
+    """Return the cores of the proved ones."""
     found: dict[tuple[str, str | None], frozenset[str]] = {}
     for result in (one for one in results if isinstance(one.verdict, Proved)):
         name, action = result.obligation.name, result.obligation.action

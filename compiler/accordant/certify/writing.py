@@ -57,7 +57,14 @@ def certify(
         subject, _ = subjects.of_upgrade(old, new, upgrade)
         draft = drafts.of_induction(found, subject.model)
         proved.append(replace(upgrade, proof=proof(label(upgrade), subject, draft)))
-    certificate = Certificate(FORMAT, VERSION, version, own, versions, tuple(proved))
+    live = {}
+    for result in report.eventualities:
+        if result.proof is not None and result.status == "proved":
+            name = result.eventuality.name
+            subject, omitted = subjects.of_liveness(model, name, own.omitted)
+            draft = drafts.Draft(drafts.cores_of(result.proof.obligations), omitted)
+            live[name] = proof(f"eventually {name}", subject, draft).obligations
+    certificate = Certificate(FORMAT, VERSION, version, own, versions, tuple(proved), live)
     return certificate, Checked(*options.solver, parts)
 
 

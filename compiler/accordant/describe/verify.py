@@ -13,6 +13,7 @@ from accordant.describe.common import place, range_of
 from accordant.describe.environment import environment
 from accordant.describe.failure import failure_of
 from accordant.describe.graph import proof_graph
+from accordant.describe.liveness_proof import liveness_proof
 from accordant.diagnostics import Diagnostic, Span
 from accordant.document import proofs as doc
 from accordant.document.common import Exclusion, Execution
@@ -337,7 +338,11 @@ def _checked(
     if isinstance(result, PossibilityResult) and isinstance(stuck := result.with_loss, Reachable):
         text = f"{claim.name} can become unreachable if messages are lost"
         warning = doc.LossWarning(text, _execution(model, stuck), stuck.bound)
+    proof = None
+    if isinstance(result, EventualityResult) and result.proof is not None:
+        proof = liveness_proof(model, result.eventuality, result.proof)
     return doc.ModelChecked(
+        proof=proof,
         name=claim.name,
         without=[] if isinstance(claim, Linearizability) else list(claim.without),
         status=result.status,

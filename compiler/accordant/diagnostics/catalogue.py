@@ -86,6 +86,7 @@ class Code(Enum):
     BAD_LINEARIZATION = "E331"
     BAD_MIGRATION = "E332"
     INCOMPATIBLE_VERSIONS = "E333"
+    BAD_PROOF = "E334"
     # Quorums and assumptions.
     NOT_LINEAR = "E401"
     BAD_THRESHOLD = "E402"

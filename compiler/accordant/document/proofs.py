@@ -139,6 +139,18 @@ class LossWarning(Record, frozen=True):
     searched: str
 
 
+class LivenessProof(Record, frozen=True):
+    """The written proof of an `eventually`: its proved `obligations`, or why it does not count.
+
+    `place` is the step that fails, and `counterexample` a state in which it does, as text.
+    """
+
+    obligations: int
+    failure: str | None
+    place: Place | None
+    counterexample: str | None
+
+
 class ModelChecked(Record, frozen=True):
     """The verdict on a `possible` or an `eventually`. `endless` is the same as `lasso`.
 
@@ -160,6 +172,7 @@ class ModelChecked(Record, frozen=True):
     next: str | None
     assumes: list[str]
     warning: LossWarning | None
+    proof: LivenessProof | None
 
 
 class Operation(Record, frozen=True):

@@ -277,6 +277,7 @@ class Expressions:
                 | checked.CallDefinition()
                 | checked.Survives()
                 | checked.Pending()
+                | checked.Armed()
                 | checked.Ahead()
                 | checked.PendingSum()
                 | checked.Deadline()

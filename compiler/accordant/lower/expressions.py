@@ -36,6 +36,7 @@ from accordant.lower.values import (
     flatten,
 )
 from accordant.model import operations
+from accordant.model.clocks import armed_symbol
 from accordant.model.membership import has_base
 from accordant.model.sorts import MapSort, OrderedSort, QuorumSort, RoleSort
 from accordant.model.substitute import exists_conjunction
@@ -262,6 +263,11 @@ class Scope(Context):
                 return self._sent(expression)
             case checked.Pending() | checked.Ahead():
                 return lower_pending(self, expression, self.records)
+            case checked.Armed(node=node, timer=timer, arguments=arguments):
+                owner = self.term(node)
+                row = tuple(column for one in arguments for column in self.columns(one))
+                symbol = armed_symbol(owner.sort, timer.name, (column.sort for column in row))
+                return Apply(symbol, (owner, *row))
             case checked.Operation():
                 raise AssertionError("`with_marks` has replaced it")
             case checked.Recalled():

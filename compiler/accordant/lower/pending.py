@@ -15,6 +15,7 @@ from accordant.lower.context import Context
 from accordant.lower.histories import Recorded, is_sent_set
 from accordant.lower.storage import Placeholder
 from accordant.lower.values import Columns, OptionValue, Scalar, SetValue, SymbolicValue, flatten
+from accordant.model.fairness import pending_symbol, recorded_row
 from accordant.model.layout import FieldLayout, History, Leaf, SignatureLayout
 from accordant.model.pending import Pattern, Query
 from accordant.model.term import (
@@ -27,6 +28,8 @@ from accordant.model.term import (
     Term,
     Var,
     conjunction,
+    disjunction,
+    exists,
     negation,
 )
 from accordant.typecheck import checked
@@ -48,6 +51,8 @@ def lower_pending(
         known[symbol] = Placeholder(query, event.old, sends, node.span)
         return Apply(symbol, variables)
 
+    if isinstance(node, checked.Pending) and node.awaited:
+        return _awaited(scope, event)
     if isinstance(node, checked.Pending):
         return placeholder(Query("twice" if node.twice else "some", (*_patterns(scope, event),)))
     if isinstance(node, checked.Ahead):
@@ -64,6 +69,22 @@ def lower_pending(
             condition = conjunction((pattern.condition, counts))
             weighted.append(replace(pattern, condition=condition, weight=weight))
     return placeholder(Query("sum", tuple(weighted)))
+
+
+def _awaited(scope: Context, event: checked.Sent) -> Term:
+    """Return `pending` on unordered links, which only a liveness proof can mention."""
+    histories = {
+        h.symbol: h for h in scope.storage.signature("message", event.subject.name).histories
+    }
+    found = []
+    for pattern in _patterns(scope, event):
+        history, row = histories[pattern.history], pattern.row
+        atoms = (
+            Apply(pending_symbol(history), row),
+            Apply(history.symbol, recorded_row(history, row)),
+        )
+        found.append(exists(pattern.free, conjunction((*atoms, pattern.condition))))
+    return disjunction(found)
 
 
 def receiver_sort(history: History) -> Sort:

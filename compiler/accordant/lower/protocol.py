@@ -59,6 +59,7 @@ from accordant.lower.values import (
     Scalar,
 )
 from accordant.model import system
+from accordant.model.clocks import armed_symbol
 from accordant.model.forms import uniqueness
 from accordant.model.layout import (
     RoleLayout,
@@ -81,7 +82,6 @@ from accordant.model.term import (
     Apply,
     Element,
     Sort,
-    Symbol,
     Term,
     Var,
     conjunction,
@@ -96,7 +96,7 @@ def lower(protocol: checked.Protocol) -> Model:
     """Return the model of a protocol.
 
     Raises `SpecError` for what only lowering can see: a value that a loop assigns without
-    determining it, and a handler that is too large.
+    determining it, a handler that is too large, and a step of a proof in a wrong form.
     """
     protocol = with_marks(protocol)
     storage = build_storage(protocol, _spoken_of(protocol))
@@ -178,6 +178,10 @@ def lower(protocol: checked.Protocol) -> Model:
     symbols = tuple(dict.fromkeys((*storage.symbols, *model.symbols)))
     model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=symbols)
     model = replace(model, axioms=(*model.axioms, *padding_axioms(model)))
+    for claim in (one for one in model.eventualities if one.proof):
+        from accordant.model.liveness_rule import reduced
+
+        reduced(model, claim)  # only the rule knows whether each step has the right form
     return without_unused_sorts(model) if storage.compares_sets else model
 
 
@@ -208,7 +212,15 @@ def _eventuality(storage: Storage, property_: checked.Property) -> system.Eventu
         property_.stable,
         property_.always,
         property_.fair,
+        tuple(_proof_step(scope, step) for step in property_.proof),
     )
+
+
+def _proof_step(scope: Scope, step: checked.ProofStep) -> system.ProofStep:
+    bound = [scope.bind_quantified(binding) for binding in step.bindings]
+    variables = tuple(variable for columns, _ in bound for variable in columns)
+    formula = conjunction((*(holds for _, holds in bound), scope.formula(step.body)))
+    return system.ProofStep(step.kind, variables, formula, step.span)
 
 
 # --- what properties speak of ----------------------------------------------------------------
@@ -320,7 +332,7 @@ class _Timers:
         for timer in self._role.timers:
             shapes = tuple(self._storage.shapes.of(field.type) for field in timer.fields)
             columns = (leaf for shape in shapes for leaf in leaves(shape))
-            armed = Symbol(f"armed {sort}.{timer.name}", (sort, *columns), BOOL, mutable=True)
+            armed = armed_symbol(sort, timer.name, columns)
             found.append(system.TimerLayout(timer.name, sort, armed, crashes, shapes, timer.delay))
         return tuple(found)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from msgspec import Struct
@@ -11,6 +11,7 @@ from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
 from accordant.model.layout import Flat
 from accordant.model.term import (
+    BOOL,
     ZERO,
     Apply,
     Arithmetic,
@@ -56,6 +57,11 @@ class TimerLayout(Struct, frozen=True):
     crashes: bool
     fields: tuple[Flat, ...] = ()
     delay: tuple[int, int] = (0, 0)
+
+
+def armed_symbol(role: Sort, timer: str, columns: Iterable[Sort]) -> Symbol:
+    """Return `TimerLayout.armed`."""
+    return Symbol(f"armed {role}.{timer}", (role, *columns), BOOL, mutable=True)
 
 
 class ClockLayout(Placed, frozen=True):

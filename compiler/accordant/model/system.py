@@ -426,12 +426,24 @@ class Possibility(Placed, frozen=True):
     span: Span | None = None
 
 
+class ProofStep(Placed, frozen=True):
+    """A step of a liveness proof; see `liveness_rule`.
+
+    Its formula mentions its own `variables`, those of the claim, and those of earlier `choose`s.
+    """
+
+    kind: Literal["inductive", "meanwhile", "choose", "always", "shrinks", "never"]
+    variables: tuple[Var, ...]
+    formula: Term
+    span: Span
+
+
 class Eventuality(Placed, frozen=True):
     """`eventually`: wherever `before` holds, `after` holds then or later, in every fair execution.
 
     That is so for all values of `variables`. `without` has names of roles, whose nodes need not
     take any step, and of timers, which need not run out. `names`: what the spec calls the
-    variables, each with how many of them there are for it. It takes part in no proof.
+    variables, each with how many of them there are for it. Its `proof` may be empty.
 
     With `always`, `after` has to hold in all states from some later one on. With `stable`, only
     executions count whose network becomes stable, as docs/model-checking.md defines it. `fair` has
@@ -450,6 +462,7 @@ class Eventuality(Placed, frozen=True):
     stable: bool = False
     always: bool = False
     fair: tuple[str, ...] = ()
+    proof: tuple[ProofStep, ...] = ()
 
     @property
     def provisos(self) -> str:

@@ -142,6 +142,9 @@ def _eventually(eventuality: Eventuality) -> Iterator[str]:
     yield " ".join(("eventually", *filter(None, parts)))
     yield from _named("    from", eventuality.before, 4)
     yield from _named("    to" + " always" * eventuality.always, eventuality.after, 4)
+    for step in eventuality.proof:
+        names = ", ".join(f"{v.name}: {v.sort}" for v in step.variables)
+        yield from _named(f"    {step.kind} {names}".rstrip(), step.formula, 4)
 
 
 def _possible(possibility: Possibility) -> str:

@@ -70,7 +70,7 @@ def safety_claims(spec: Compiled) -> set[str]:
 
 def missing(certificate: Certificate, checked: Checked, spec: Compiled, upgrades: bool) -> str:
     """Return why a certificate is not complete, if it is not. `upgrades`: its upgrade is proved."""
-    if not (claims := safety_claims(spec)):
+    if not (claims := safety_claims(spec)) and not certificate.eventualities:
         return "the spec has no safety claim"
     if not claims.isdisjoint(certificate.proof.omitted):
         return "not every safety claim is proved"

@@ -61,7 +61,9 @@ def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCh
     ]
     found = checker(checked)
     # The encoding has obligations of its own.
-    vacuous = found.status == "confirmed" and not (verdicts and safety_claims(one))
+    vacuous = found.status == "confirmed" and not (
+        verdicts and (safety_claims(one) or given.eventualities)
+    )
     document = ProofCheck(
         **spec_header(one, "nothing checked" if vacuous else found.status),
         certificate=str(file),
@@ -72,7 +74,7 @@ def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCh
         undecided=found.undecided,
         rejected=found.rejected,
         upgrades=[label(upgrade) for upgrade in given.upgrades],
-        uncovered=list(_uncovered(one.model)),
+        uncovered=[c for c in _uncovered(one.model) if c not in checked.parts],
         smtlib=None if folder is None else _write_scripts(folder, checked),
     )
     extras = Extras(warnings=Warnings.of(one.warnings), objects={"obligations": verdicts})

@@ -20,11 +20,11 @@ from typing import TYPE_CHECKING
 
 from msgspec import structs
 
-from accordant.deadline import time_left
+from accordant.deadline import Deadline, time_left
 from accordant.finite.integers import has_computed_values, has_integers
 from accordant.model.claims import assertions_of, has_claims
 from accordant.model.claims import names_of as names_of
-from accordant.model.system import Model, Property
+from accordant.model.system import Eventuality, Model, Property
 from accordant.model.term import subterms
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
@@ -44,10 +44,12 @@ from accordant.verdict import (
     FactProved,
     FactResult,
     Finding,
+    LivenessProof,
     NotReached,
     Obligation,
     ObligationResult,
     PossibilityResult,
+    Possible,
     PropertyResult,
     Proved,
     Reachable,
@@ -205,7 +207,7 @@ class _Verification:
         proved = all(isinstance(result.verdict, Proved) for result in results)
         instances = self.options.instances and (self.options.search or proved)
         possibilities = tuple(self._possibilities()) if instances else ()
-        eventualities = tuple(self._eventualities()) if instances else ()
+        eventualities = tuple(self._eventualities(proved and covered is None)) if instances else ()
         scenarios = self.scenarios if instances else ()
         for result in scenarios:
             self.on_verdict(result)
@@ -330,7 +332,8 @@ class _Verification:
 
     def _covered(self, depends: Mapping[str, Set[str]]) -> set[str] | None:
         """Return the names of what was selected and of all that it depends on; None: everything."""
-        if not self.options.only:
+        proofs = (claim.name for claim in self.model.eventualities if claim.proof)
+        if not self.options.only or {*proofs} & {*self.options.only}:
             return None
         actions = {action.name for action in self.model.actions}
         return closure(set(self.options.only) - actions, depends)
@@ -603,8 +606,11 @@ class _Verification:
             self.on_verdict(result)
             yield result
 
-    def _eventualities(self) -> Iterator[EventualityResult]:
-        """Yield the verdict on what is to happen in the end."""
+    def _eventualities(self, safe: bool) -> Iterator[EventualityResult]:
+        """Yield the verdicts on liveness. Its proofs may use the other claims if these are `safe`.
+
+        A proved claim is model checked too only if the options name an instance.
+        """
         from accordant.modelcheck.liveness.eventually import decide
 
         for eventuality in self.model.eventualities:
@@ -613,10 +619,27 @@ class _Verification:
             self.progress(0, 1, f"checking liveness of {eventuality.name}")
             seconds = min(_POSSIBLE_SHARE * self.options.search_seconds, self.left)
             limits = self.options.liveness_states, dict(self.options.sizes)
-            result = decide(self.model, eventuality, seconds, self.options.cache, *limits)
-            confirmed(self.model, result.verdict)
+            proof = self._liveness_proof(eventuality, safe) if eventuality.proof else None
+            result = EventualityResult(eventuality, Possible(()), proof)
+            if result.status != "proved" or self.options.sizes:
+                seconds = min(seconds, self.left)
+                checked = decide(self.model, eventuality, seconds, self.options.cache, *limits)
+                result = structs.replace(checked, proof=proof)
+                confirmed(self.model, result.verdict)
+            if result.status == "proved" and isinstance(result.verdict, Reachable):
+                raise ReplayError(f"a fair execution violates {eventuality.name}, which is proved")
             self.on_verdict(result)
             yield result
+
+    def _liveness_proof(self, claim: Eventuality, safe: bool) -> LivenessProof:
+        from accordant.pipeline.liveness_proof import prove
+
+        # The solver takes it that there is a quorum of each kind, and does not say where it did.
+        quorums = all(isinstance(f.verdict, FactProved) for f in self.facts if f.kind != "fact")
+        if not (safe and quorums):
+            return LivenessProof(reason="it needs the other claims to be proved first")
+        deadline = Deadline(min(self.options.search_seconds, self.left))
+        return prove(self.model, claim, self.axioms, self._solve, deadline)
 
     @cached_property
     def _led_to(self) -> dict[str, Reachable]:

@@ -94,7 +94,10 @@ class Upgrade(_Part, frozen=True):
 
 
 class Certificate(_Part, frozen=True):
-    """The `proof` of a spec, and those of its `upgrades` from `previous` versions, oldest first."""
+    """The `proof` of a spec, and those of its `upgrades` from `previous` versions, oldest first.
+
+    `eventualities` has the evidence for liveness proofs, by the names of their claims.
+    """
 
     format: str
     version: int
@@ -102,6 +105,7 @@ class Certificate(_Part, frozen=True):
     proof: Proof
     previous: tuple[Version, ...] = ()
     upgrades: tuple[Upgrade, ...] = ()
+    eventualities: dict[str, dict[str, Evidence]] = {}
 
     def text(self) -> str:
         """Return the content of its file."""

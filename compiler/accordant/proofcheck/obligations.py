@@ -32,10 +32,14 @@ class Case:
 
 @dataclass(frozen=True)
 class Subject:
-    """A model to check. An action with `cases` is taken in no other states than theirs."""
+    """A model to check. An action with `cases` is taken in no other states than theirs.
+
+    The `given` properties are proved in another part of the certificate.
+    """
 
     model: Model
     cases: Mapping[str, tuple[Case, ...]] = field(default_factory=dict)
+    given: frozenset[str] = frozenset()
 
 
 class Step:
@@ -136,11 +140,12 @@ class Obligations:
         inductive = {name: f for name, f in properties.items() if name not in self.corollaries}
         symbols = {name: t.symbols_of(formula) for name, formula in inductive.items()}
 
+        known, state = _named((*self.axioms.items(), *inductive.items())), Step()
+        inductive = {name: f for name, f in inductive.items() if name not in self.subject.given}
         initial = Step(model.initial)
         for name, formula in inductive.items():
             yield Obligation(f"{name} initially", name, initial, formula, True, self.axioms)
 
-        known, state = _named((*self.axioms.items(), *inductive.items())), Step()
         for name in self.corollaries:
             yield Obligation(f"{name} as a corollary", name, state, properties[name], False, known)
             known = _named((*known.items(), (name, properties[name])))

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import Compiled, compile_source
+from accordant.model.liveness_rule import reduced
 from accordant.model.system import Fact, Model, Requested
 from accordant.model.term import Join, Sum, subterms
 from accordant.proofcheck.certificate import Refused, Upgrade, Version
@@ -71,6 +72,18 @@ def _check_declarations(text: str, spec: Compiled) -> None:
 
 def _wrong(error: SpecError) -> Refused:
     return Refused(f"it does not compile with the spec: {error.diagnostics[0].message}")
+
+
+def of_liveness(model: Model, name: str, omitted: Sequence[str]) -> tuple[Subject, tuple[str, ...]]:
+    """Return the safety problem of a liveness proof, and what to omit of it. Raises `Refused`.
+
+    It may use what the spec's own proof has not `omitted`, and can omit nothing of its own.
+    """
+    claim = next((one for one in model.eventualities if one.name == name and one.proof), None)
+    if claim is None:
+        raise Refused(f"the spec has no `eventually {name}` with a proof")
+    subject = Subject(reduced(model, claim), given=frozenset(p.name for p in model.properties))
+    return subject, tuple(one for one in omitted if not one.startswith(f"{name}: "))
 
 
 def of_upgrade(

@@ -1,4 +1,4 @@
-"""Checking a certificate: the proof of the spec, and those of its upgrade."""
+"""Checking a certificate: the proof of the spec, and those of its liveness claims and upgrade."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _MODES: tuple[Mode, ...] = get_args(Mode)
 
 @dataclass(frozen=True)
 class Checked:
-    """The verdicts by `solver` on the obligations of each part: `SPEC`, or a mode of upgrading."""
+    """The verdicts by `solver` on the obligations of each part: `SPEC`, an upgrade or a claim."""
 
     solver: str
     release: str
@@ -85,6 +85,11 @@ def check_certificate(
         marked = (claim.name for claim in subject.model.linearizabilities if claim.marks)
         omitted = (*upgrade.proof.omitted, *(() if upgrade.marks else marked))
         work[label(upgrade)] = subject, replace(upgrade.proof, omitted=omitted), claims
+    for name, evidence in certificate.eventualities.items():
+        subject, omitted = subjects.of_liveness(
+            new.model.with_marks, name, certificate.proof.omitted
+        )
+        work[f"eventually {name}"] = subject, Proof(evidence, omitted), set()
     parts = {}
     for name, (subject, proof, claims) in work.items():
         task = Task(subject, proof.omitted, proof.corollaries, Listed(proof), options)

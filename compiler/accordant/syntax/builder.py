@@ -420,7 +420,7 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         return tree.PropertyDeclaration(str(kind), name, body, doc, self._span(meta), without)
 
     def eventuality(
-        self, meta: Meta, kind: Token, name: tree.Name, *parts: _Proviso | _Progress | str | None
+        self, meta: Meta, kind: Token, name: tree.Name, *parts: object
     ) -> tree.PropertyDeclaration:
         provisos = [part for part in parts if isinstance(part, _Proviso)]
         (progress,) = (part for part in parts if isinstance(part, _Progress))
@@ -434,7 +434,16 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
             stable=any(one.word == "stable" for one in provisos),
             always=progress.always,
             fair=tuple(name for one in provisos if one.word == "fair" for name in one.names),
+            proof=next((tuple(part) for part in parts if isinstance(part, list)), ()),
         )
+
+    def proof(self, meta: Meta, *steps: tree.ProofStep) -> list[tree.ProofStep]:
+        return list(steps)
+
+    def proof_step(self, meta: Meta, kind: Token, *parts: object) -> tree.ProofStep:
+        binders = tuple(part for part in parts if isinstance(part, tree.Binder))
+        body = cast("tree.Expression", parts[-1])
+        return tree.ProofStep(cast("tree.StepKind", str(kind)), binders, body, self._span(meta))
 
     def proviso(self, meta: Meta, word: Token, *names: tree.Name) -> _Proviso:
         return _Proviso(str(word), names)

@@ -8,7 +8,7 @@ of a second to define, each time that a command starts.
 
 from __future__ import annotations
 
-from typing import TypeAlias, Union
+from typing import Literal, TypeAlias, Union
 
 from msgspec import Struct
 
@@ -781,6 +781,18 @@ class ProcedureDeclaration(Struct, frozen=True):
     span: Span
 
 
+StepKind: TypeAlias = Literal["inductive", "meanwhile", "choose", "always", "shrinks", "never"]
+
+
+class ProofStep(Struct, frozen=True):
+    """A step of the proof of an `eventually`, such as `never e` or `choose x: T where e`."""
+
+    kind: StepKind
+    binders: tuple[Binder, ...]
+    body: Expression
+    span: Span
+
+
 class PropertyDeclaration(Struct, frozen=True):
     """`safety p: e`, `invariant p: e`, `fact p: e`, `assume p: e` or `possible p without R, …: e`.
 
@@ -800,6 +812,7 @@ class PropertyDeclaration(Struct, frozen=True):
     stable: bool = False
     always: bool = False
     fair: tuple[Name, ...] = ()
+    proof: tuple[ProofStep, ...] = ()
 
 
 class VariableDeclaration(Struct, frozen=True):

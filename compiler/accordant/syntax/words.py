@@ -178,6 +178,8 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
         if follower.type in {"BEFORE", "SURVIVES"}:
             return after not in _AFTER_NAMES | _AFTER_FORMULAS
         return follower.type in _AFTER_NAMES | _AFTER_FORMULAS or (follower, after) == ("not", "IN")
+    if word == "PROOF":
+        return follower.type != "COLON"
     if word == "PASS":
         return follower.type not in {"_NEWLINE", "DOC"}
     if word == "MATCH":

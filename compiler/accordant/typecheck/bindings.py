@@ -88,6 +88,10 @@ class Scope:
         self._uses.bind(binding)
         return binding
 
+    def reopen(self, binding: checked.Binding) -> None:
+        """Let a name that was bound in a closed frame be known again."""
+        self._frames[-1][binding.name] = binding
+
     def alias(self, name: tree.Name, value: checked.Expression, diagnostics: Diagnostics) -> None:
         """Bind a name that stands for an expression, until it is forgotten or settled."""
         self._aliases[self.bind(name, value.type, diagnostics).number] = value

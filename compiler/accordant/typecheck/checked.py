@@ -21,6 +21,7 @@ from msgspec import Struct
 
 from accordant.diagnostics import Source, Span
 from accordant.diagnostics.placed import Placed
+from accordant.syntax.tree import StepKind
 from accordant.typecheck.types import (
     BOOL,
     INT,
@@ -263,6 +264,15 @@ class Procedure(Placed, frozen=True):
     span: Span
 
 
+class ProofStep(Placed, frozen=True):
+    """A step of a liveness proof. Its body also sees the claim's and earlier chosen variables."""
+
+    kind: StepKind
+    bindings: tuple[Binding, ...]
+    body: Expression
+    span: Span
+
+
 class Property(Placed, frozen=True):
     """A `safety`, `invariant`, `fact`, `assume`, `possible` or `eventually`.
 
@@ -282,6 +292,7 @@ class Property(Placed, frozen=True):
     stable: bool = False
     always: bool = False
     fair: tuple[str, ...] = ()
+    proof: tuple[ProofStep, ...] = ()
 
 
 # --- expressions -------------------------------------------------------------------------
@@ -624,6 +635,7 @@ class Pending(Placed, frozen=True):
     span: Span
     twice: bool = False
     type: BoolType = BOOL
+    awaited: bool = False  # in a liveness proof, of a message whose order is "any" after all
 
 
 class Ahead(Placed, frozen=True):
@@ -671,6 +683,16 @@ class Deadline(Placed, frozen=True):
     span: Span
     type: OptionType = OptionType(INT)
     old: bool = False
+
+
+class Armed(Placed, frozen=True):
+    """`armed(n.timer(a))`; in liveness proofs only."""
+
+    node: Expression
+    timer: Timer
+    arguments: tuple[Expression, ...]
+    span: Span
+    type: BoolType = BOOL
 
 
 class Operation(Placed, frozen=True):
@@ -1011,6 +1033,7 @@ Condition: TypeAlias = Union[
     Sent,
     Recalled,
     Pending,
+    Armed,
     Ahead,
     Operation,
     QuorumOf,

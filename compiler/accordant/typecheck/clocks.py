@@ -115,6 +115,18 @@ def deadline(place: Context, call: tree.CallExpression) -> checked.Expression:
             span,
             "store it where the timer is armed: `until := now + 1000`",
         )
+    return _of_timer(place, call, checked.Deadline)
+
+
+def armed(place: Context, call: tree.CallExpression) -> checked.Expression:
+    """Return `armed(n.timer(…))`."""
+    return _of_timer(place, call, checked.Armed)
+
+
+def _of_timer(
+    place: Context, call: tree.CallExpression, kind: type[checked.Deadline | checked.Armed]
+) -> checked.Expression:
+    span, word = call.span, call.function.text
     written: tree.Expression | None = None
     name: tree.Name | None = None
     arguments: tuple[tree.Expression, ...] = ()
@@ -132,11 +144,11 @@ def deadline(place: Context, call: tree.CallExpression) -> checked.Expression:
     if subject is not None and broken(subject.type):
         return failure(span)
     if name is None or subject is None or not isinstance(subject.type, RoleType):
-        help_ = "write `deadline(n.retry)`, or `deadline(n.retry(x))` for a timer with fields"
-        return place.error(Code.BAD_CLOCKS, "`deadline` takes a timer of a node", span, help_)
+        help_ = f"write `{word}(n.retry)`, or `{word}(n.retry(x))` for a timer with fields"
+        return place.error(Code.BAD_CLOCKS, f"`{word}` takes a timer of a node", span, help_)
     timer = place.symbols.timer(subject.type, name)
     if timer is None:
         return failure(span)
     fields = tuple((f.name, f.type) for f in timer.fields)
     values = place.arguments(timer.name, fields, arguments, span, timer.span)
-    return checked.Deadline(subject, timer, values, span)
+    return kind(subject, timer, values, span)

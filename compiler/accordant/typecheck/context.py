@@ -42,7 +42,7 @@ class Context(ABC):
 
     `asks`: a question to the application may stand here. `sides`: the operands of the comparison
     that is being checked. `wildcards` collects a variable for each `_` inside a history's argument.
-    `steps`: `old` may stand here.
+    `steps`: `old` may stand here. `proof`: so may `armed`, and `pending` on any link.
     """
 
     symbols: Symbols
@@ -53,6 +53,7 @@ class Context(ABC):
     sides: tuple[Span, ...] = ()
     wildcards: list[checked.Binding] | None = None
     steps: bool = False
+    proof: bool = False
 
     @property
     def diagnostics(self) -> Diagnostics:

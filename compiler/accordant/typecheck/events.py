@@ -144,8 +144,10 @@ def require_role(
     )
 
 
-def in_flight(place: Context, node: tree.SentExpression) -> checked.Message | None:
-    """Return the message of `pending M(…)`; None after an error."""
+def in_flight(
+    place: Context, node: tree.SentExpression, *, copies: bool = True
+) -> checked.Message | None:
+    """Return the message of `pending M(…)`; None after an error. `copies` are told apart."""
     if place.mode is not Mode.FORMULA:
         place.error(
             Code.FORMULA_IN_CODE,
@@ -155,7 +157,7 @@ def in_flight(place: Context, node: tree.SentExpression) -> checked.Message | No
         )
         return None
     message = place.symbols.message(node.message)
-    if message is not None and message.order == "any":
+    if message is not None and message.order == "any" and (copies or not place.proof):
         place.error(
             Code.BAD_LINKS,
             f"`{message.name}` may be duplicated, so it is pending forever once it is sent",

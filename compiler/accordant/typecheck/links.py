@@ -68,18 +68,19 @@ def advice(name: str) -> str | None:
 
 
 def _pattern(
-    place: Context, node: tree.SentExpression
+    place: Context, node: tree.SentExpression, *, copies: bool = True
 ) -> tuple[checked.Sent, tuple[checked.Binding, ...]] | None:
-    message = events.in_flight(place, node)
+    message = events.in_flight(place, node, copies=copies)
     return None if message is None else events.pattern(place, node, message)
 
 
 def pending(place: Context, node: tree.SentExpression) -> checked.Expression:
     """Return `pending M(…) from a to b`."""
-    found = _pattern(place, node)
+    found = _pattern(place, node, copies=False)
     if found is None:
         return failure(node.span)
-    return events.for_some(found[1], checked.Pending(found[0], node.span))
+    awaited = isinstance(message := found[0].subject, checked.Message) and message.order == "any"
+    return events.for_some(found[1], checked.Pending(found[0], node.span, awaited=awaited))
 
 
 def repeated(place: Context, node: tree.SentExpression, span: Span) -> checked.Expression:

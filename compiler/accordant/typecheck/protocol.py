@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
 from accordant.syntax import tree
-from accordant.typecheck import arithmetic, checked, clocks, links, objects
+from accordant.typecheck import arithmetic, checked, clocks, links, objects, proofs
 from accordant.typecheck.byzantine import check_speaks_of_correct_nodes, most_faulty, with_forgeries
 from accordant.typecheck.channels import Traffic, handling, senders, tellers
 from accordant.typecheck.constants import assumption
@@ -466,6 +466,7 @@ class _ProtocolCheck:
         return found
 
     def _property(self, declaration: tree.PropertyDeclaration) -> checked.Property:
+        proof: tuple[checked.ProofStep, ...] = ()
         if declaration.kind == "fact":
             body = fact(self.symbols, declaration.body)
         elif declaration.kind == "assume":
@@ -477,6 +478,7 @@ class _ProtocolCheck:
             body = place.check(declaration.body, BOOL)
             check_formula_counting(body, self.diagnostics)
             check_speaks_of_correct_nodes(self.symbols, body)
+            proof = tuple(proofs.steps(place, body, declaration.proof))
         idle = tuple(self._idle(declaration))
         return checked.Property(
             cast("_PropertyKind", declaration.kind),
@@ -493,6 +495,7 @@ class _ProtocolCheck:
             declaration.stable,
             declaration.always,
             tuple(dict.fromkeys(name.text for name in declaration.fair if self._can_be_fair(name))),
+            proof,
         )
 
     def _can_be_fair(self, name: tree.Name) -> bool:

@@ -229,8 +229,11 @@ def _liveness(document: Verification, rule: str, one: ModelChecked) -> Outcome:
         if one.lasso is not None:
             message = f"{name} is violated by a fair execution: {one.lasso.text}"
             details = details.removesuffix(f"\n\n{one.lasso.text}")
+    elif one.status == "proved":
+        message, details = "proved for any number of nodes", ""
     elif one.status == "holds":
         message = f"holds in these instances; not a proof for every number of nodes{gaps([one])}"
+        message += "" if one.proof is None else f"; its proof fails: {one.proof.failure}"
         details = "\n".join((*map(seen, one.instances), *map(skipped, one.skipped)))
     else:
         message = f"{name} is not decided: {one.reason}"

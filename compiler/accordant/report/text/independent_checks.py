@@ -42,7 +42,8 @@ def proof_lines(data: ProofCheck) -> Iterator[str]:
         if without := data.obligations - scripts.written:
             text += f"; no script for {plural(without, 'obligation')} listed above"
         yield text
-    failed = (one.part for one in (*data.rejected, *data.undecided) if one.part != "spec")
+    parts = (one.part for one in (*data.rejected, *data.undecided))
+    failed = (part for part in parts if part != "spec" and not part.startswith("eventually "))
     modes = [*dict.fromkeys(failed)] or data.upgrades
     upgrades = f", and its upgrade ({'; '.join(modes)})" if data.upgrades else ""
     yield ""
@@ -70,7 +71,8 @@ def interpreted(run: Interpreter) -> str:
 
 def title(entry: Unconfirmed) -> str:
     """Return the name of an obligation, with the mode if it is one of an upgrade."""
-    return entry.name if entry.part == "spec" else f"{entry.part}: {entry.name}"
+    own = entry.part == "spec" or entry.part.startswith("eventually ")
+    return entry.name if own else f"{entry.part}: {entry.name}"
 
 
 def entries(checker: Checker | ProofCheck, status: str, *, cut: bool = True) -> list[str]:

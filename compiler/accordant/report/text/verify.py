@@ -150,6 +150,11 @@ def _model_checked(one: ModelChecked) -> Iterator[str]:
         if one.status == "holds":
             words = "holds in these instances; not a proof for every number of nodes"
         remarks = [*map(seen, one.instances), *map(skipped, one.skipped)]
+        if one.proof is not None and one.proof.failure is None:
+            words = f"proved ({plural(one.proof.obligations, 'obligation')})"
+        elif one.proof is not None and one.status != "refuted":
+            remarks.append(f"its proof fails: {one.proof.failure}")
+            remarks += (f"  {line}" for line in (one.proof.counterexample or "").splitlines())
     yield f"{name:<42} {words}"
     yield from (f"  {line}" for line in (*remarks, *one.assumes))
     if one.warning is not None:
@@ -302,9 +307,13 @@ def _conclusion(document: Verification) -> str:
     if document.upgrade is not None:
         status, seconds = document.upgrade.versions[-1].status, document.upgrade.spec_seconds
     text = _verdict(document, status)
-    if liveness and status in _PASSING:
-        subject = "properties hold" if liveness[1:] else "property holds"
-        text += f"; the liveness {subject} in the checked instances"
+    if (held := [one for one in liveness if one.status != "proved"]) and status in _PASSING:
+        subject = "properties hold" if held[1:] else "property holds"
+        other = "other " * (held != liveness)
+        text += f"; the {other}liveness {subject} in the checked instances"
+    if status in _PASSING:
+        failed = (one.name for one in held if one.proof is not None)
+        text += "".join(f"; the proof of {name} fails" for name in failed)
     text += gaps(liveness)
     checked = [one for one in document.linearizabilities if one.status == "holds"]
     if checked and status in _PASSING:

@@ -4,13 +4,14 @@ const CHUNK = 200;
 
 // The keywords, written by editors/generate.py.
 const WORDS = new Set(`
-  after and arm ask assert assume at become before broadcast by byzantine clear const counter crash
-  crashes definition disarm durable elif else enum eventually exists expect fact false for forall
-  forge from function ghost idle if iff implies import in includes initial invariant is leads let
-  linearizable list map message most network never none not object of on opaque option or ordered
-  output owned parameter pick possible procedure protocol quorum record recover reply request
-  requested require role safety scenario send sent set single some start state stops survives
-  timeout timer to total true union unreachable violation volatile when where with without`.trim().split(/\s+/));
+  after and arm ask assert assume at become before broadcast by byzantine choose clear const counter
+  crash crashes definition disarm durable elif else enum eventually exists expect fact false for
+  forall forge from function ghost idle if iff implies import in includes inductive initial
+  invariant is leads let linearizable list map meanwhile message most network never none not object
+  of on opaque option or ordered output owned parameter pick possible procedure proof protocol
+  quorum record recover reply request requested require role safety scenario send sent set shrinks
+  single some start state stops survives timeout timer to total true union unreachable violation
+  volatile when where with without`.trim().split(/\s+/));
 
 /** How the names of what leans on a region begin. */
 const LEANING = {

@@ -1,0 +1,83 @@
+"""The written proof of an `eventually` as a part of a document."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from accordant.describe.common import place
+from accordant.document import proofs as doc
+from accordant.model.system import Eventuality, Model
+from accordant.model.term import Apply
+from accordant.verdict import Counterexample, LivenessProof, Refuted
+
+_CLAIMS = {
+    "inductive": ("does not hold initially", "is broken by {}"),
+    "meanwhile": ("does not follow from the premise", "is broken by {}"),
+    "choose": ("may have no such values", ""),
+    "always": ("does not follow from the steps before it", "is broken by {}"),
+    "shrinks": ("", "gains an element in {}"),
+    "never": ("", "does not exclude {}, which ends its formula or takes or restarts its event"),
+}
+"""For each kind of step: what a failure in one state means, and what one in an action does."""
+
+
+def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> doc.LivenessProof:
+    """Return how many obligations are proved, or why the proof does not count."""
+    if proof.failed is None:
+        return doc.LivenessProof(len(proof.obligations), proof.reason or None, None, None)
+    from accordant.model.liveness_rule import step_name
+
+    obligation, verdict = proof.failed.obligation, proof.failed.verdict
+    steps = {step_name(claim, number): one for number, one in enumerate(claim.proof, 1)}
+    step, action = steps.get(obligation.name), obligation.action
+    handler = f"{action.role}.{action.handler}" if action and action.role else ""
+    if step is not None:
+        subject = f"`{step.kind}` in line {step.span.line}"
+        words = _CLAIMS[step.kind][bool(handler)].format(handler)
+    elif handler:
+        subject, words = "the premise", f"is broken by {handler}; say what lasts, with `meanwhile`"
+    else:
+        subject = "the conclusion"
+        words = "does not follow: " + (
+            "the goal may still be false" if claim.always else "the steps allow an endless wait"
+        )
+    where = place(step.span if step else claim.span)
+    if isinstance(verdict, Refuted):
+        state = "\n".join(_lines(model, claim, verdict.counterexample))
+        return doc.LivenessProof(0, f"{subject} {words}", where, state)
+    words = f"{subject} is not proved{handler and f' for {handler}'}"
+    return doc.LivenessProof(0, f"{words}, and no small counterexample was found", where, None)
+
+
+def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[str]:
+    """Yield a counterexample, with the proof's constants, armed timers and pending messages."""
+    from accordant.describe.executions import describe_step
+    from accordant.describe.states import Painter
+    from accordant.finite.evaluate import evaluate
+    from accordant.model.fairness import pending_symbol
+    from accordant.model.liveness_rule import reduced
+
+    problem, state = reduced(model, claim), found.before
+    painter = Painter(problem, state)
+    name, picture = painter.naming, painter.picture(state)
+    yield "where"
+    yield from (f"  {line}" for line in painter.elements(state))
+    for symbol in problem.symbols[len(model.symbols) :]:
+        if not symbol.mutable:
+            value = evaluate(Apply(symbol, ()), state, {})
+            yield f"  {symbol.name.removeprefix('the ')} = {name(symbol.result, value)}"
+    yield "state"
+    yield from (f"  {place} = {value}" for place, value in picture.places.items())
+    yield from (f"  {line}" for line in (*picture.records, *picture.pending))
+    kinds = [(timer.armed, timer.name, 1) for timer in model.timers]
+    kinds += [(pending_symbol(h), one.name, 2) for one in model.messages for h in one.histories]
+    for symbol, title, ends in kinds:
+        for row in sorted(state.relations.get(symbol, ()), key=str):
+            texts = list(map(name, symbol.arguments, row))
+            event = title + f"({', '.join(texts[ends:])})" * bool(texts[ends:])
+            if ends == 1:
+                yield f"  armed({texts[0]}.{event})"
+            else:
+                yield f"  pending {event} from {texts[0]} to {texts[1]}"
+    if found.step is not None and found.step.action.role:
+        yield from ("step", f"  {describe_step(painter, found.step)}")

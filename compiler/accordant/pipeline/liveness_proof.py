@@ -1,0 +1,97 @@
+"""The written proof of an `eventually`: its obligations, and why one of them fails."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable, Sequence
+
+from msgspec.structs import replace
+
+from accordant.deadline import Deadline
+from accordant.finite.integers import has_computed_values
+from accordant.model.fairness import row_of
+from accordant.model.liveness_rule import reduced
+from accordant.model.system import Axiom, Eventuality, Model, Property, Update
+from accordant.model.term import FALSE, Term, conjunction, forall, negation
+from accordant.prove.assumed import assumptions, work_of
+from accordant.prove.obligations import Obligations
+from accordant.prove.solve import Answer
+from accordant.prove.theory import Effort
+from accordant.verdict import (
+    LivenessProof,
+    Obligation,
+    ObligationResult,
+    Proved,
+    Reachable,
+    Refuted,
+    Unknown,
+)
+
+_COUNTEREXAMPLE_SECONDS = 10.0
+
+
+def prove(
+    model: Model,
+    claim: Eventuality,
+    facts: Sequence[Axiom],
+    solve: Callable[[Obligations, Effort], list[Answer]],
+    deadline: Deadline,
+) -> LivenessProof:
+    """Check the proof of a claim. All properties and assertions of the model must be proved."""
+    problem = reduced(model, claim)
+    own = {p.name for p in problem.properties[len(model.properties) :]}
+    own |= {one.name for action in problem.actions for one in action.assertions}
+    work = work_of(problem, facts)
+    tasks = tuple(task for task in work.tasks if task.obligation.name in own)
+    answers = solve(dataclasses.replace(work, tasks=tasks), "quick")
+    results = []
+    for answer in answers:
+        if not isinstance(answer.outcome, Proved):
+            found = _counterexample(problem, facts, answer.obligation, deadline)
+            if found is None:
+                (answer,) = solve(dataclasses.replace(work, tasks=(answer.task,)), "long")
+            if not isinstance(answer.outcome, Proved):
+                verdict = found or Unknown(answer.outcome.reason)
+                return LivenessProof(failed=ObligationResult(answer.obligation, verdict, 0.0))
+        result = ObligationResult(answer.obligation, answer.outcome, answer.seconds)
+        results.append(replace(result, uses=answer.depends_on))
+    if not all(_occurs(model, claim, case, deadline) for case in _cases(claim)):
+        return LivenessProof(reason="no execution was found in which the goal is still to come")
+    used = frozenset[str]().union(*(result.uses for result in results))
+    return LivenessProof(tuple(results), tuple(dict.fromkeys(assumptions(problem, used))))
+
+
+def _counterexample(
+    problem: Model, facts: Sequence[Axiom], obligation: Obligation, deadline: Deadline
+) -> Refuted | None:
+    from accordant.prove.counterexample import Context, CounterexampleFinder
+
+    if has_computed_values(problem):  # the evaluator needs guards, which a proof may lack
+        return None
+    alone = replace(problem, actions=() if obligation.action is None else (obligation.action,))
+    finder = CounterexampleFinder(Context(alone, alone.properties, tuple(facts)))
+    found = finder.find(obligation, min(_COUNTEREXAMPLE_SECONDS, deadline.remaining))
+    return None if found is None else Refuted(found)
+
+
+def _cases(claim: Eventuality) -> tuple[Term, ...]:
+    """Return what must be reachable for the claim not to be vacuous."""
+    parts = claim.before, negation(claim.after)
+    return parts if claim.always else (conjunction(parts),)
+
+
+def _occurs(model: Model, claim: Eventuality, formula: Term, deadline: Deadline) -> bool:
+    """Whether a formula holds in some execution, in which only armed timers fire."""
+    from accordant.modelcheck.search import Search
+    from accordant.modelcheck.untimed import with_arming
+
+    armed = [timer.armed for timer in model.timers]
+    timed = replace(
+        model.without_instances,
+        symbols=(*model.symbols, *armed),
+        initial=(*model.initial, *(Update(symbol, row_of(symbol), FALSE) for symbol in armed)),
+        actions=tuple(replace(with_arming(model, a), assertions=()) for a in model.actions),
+        properties=(Property("safety", claim.name, forall(claim.variables, negation(formula))),),
+        linearizabilities=(),
+    )
+    return isinstance(Search(timed).find_violation(claim.name, deadline.remaining), Reachable)

@@ -1,0 +1,129 @@
+"""Liveness proofs of real protocols, their certificates, and mutants that stall."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import accordant
+import pytest
+
+HERE = Path(__file__).parent
+SPECS = HERE.parents[2] / "specs"
+COMMIT = (SPECS / "two_phase_commit.accord").read_text()
+ELECTION = (SPECS / "raft_election.accord").read_text()
+PAXOS = (SPECS / "paxos.accord").read_text() + (HERE / "paxos_decides.txt").read_text()
+BROADCAST = (HERE / "broadcast.accord").read_text()
+TICKETS = (HERE / "ticket_lock.accord").read_text()
+
+
+def written(folder, text):
+    (path := folder / "spec.accord").write_text(text.partition("\nscenario ")[0] + _claims(text))
+    return path
+
+
+def _claims(text):
+    """Return a claim that follows the scenarios."""
+    _, word, rest = text.partition("\nscenario ")[2].partition("\neventually ")
+    return word + rest
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("text", "name"),
+    [
+        (BROADCAST, "delivers"),
+        (TICKETS, "served"),
+        pytest.param(PAXOS, "decides", marks=pytest.mark.slow),
+    ],
+    ids=["broadcast", "tickets", "paxos"],
+)
+def test_it_is_proved_and_checked(tmp_path, text, name):
+    result = accordant.verify(written(tmp_path, text), check=True, jobs=1, timeout=900)
+    assert (result.status, result.claim(name).status) == ("proved", "proved")
+
+
+def test_a_certificate_covers_the_proof(tmp_path):
+    spec, file = written(tmp_path, COMMIT), tmp_path / "proof.json"
+    result = accordant.verify(spec, certificate=file, jobs=1)
+    assert result.claim("ended").status == "proved"
+    assert "checked instances" not in result.text
+    checked = accordant.check_proof(file, spec=spec, jobs=1)
+    assert (checked.status, checked.data["uncovered"]) == ("confirmed", [])
+
+    data = json.loads(file.read_text())
+    evidence = data["eventualities"]["ended"]
+    for name in [name for name in evidence if name.startswith("ended: step 3")]:
+        del evidence[name]
+    data["proof"]["omitted"] = ["ended: step 3"]
+    file.write_text(json.dumps(data))
+    assert accordant.check_proof(file, spec=spec, jobs=1).status == "rejected"
+
+    del data["eventualities"]
+    file.write_text(json.dumps(data))
+    assert accordant.check_proof(file, spec=spec, jobs=1).data["uncovered"] == ["eventually ended"]
+
+    file.write_text(json.dumps({**data, "eventualities": {"other": evidence}}))
+    with pytest.raises(accordant.UsageError, match="no `eventually other`"):
+        accordant.check_proof(file, spec=spec)
+
+
+def test_a_failed_proof_leaves_the_finite_verdict_and_shows_a_state(tmp_path):
+    text = COMMIT.replace("        inductive p.status[t] = Prepared implies t in p.in_doubt\n", "")
+    result = accordant.verify(written(tmp_path, text), size="Participant=1", jobs=1)
+    assert (result.exit_code, result.claim("ended").status) == (0, "holds")
+    assert "the proof of ended fails" in result.text
+    proof = result.data["eventualities"][0]["proof"]
+    assert proof["failure"].startswith("`never` in line")
+    assert "pending Do" in proof["counterexample"]
+    assert "ignored" in proof["counterexample"]
+
+
+MUTANTS = {
+    "no inquiry": (COMMIT, "ended", "send Inquire(transaction) to Coordinator\n        arm", "arm"),
+    "one inquiry": (
+        COMMIT,
+        "ended",
+        "to Coordinator\n        arm inquire(transaction)",
+        "to Coordinator",
+    ),
+    "no timer after a crash": (
+        COMMIT,
+        "ended",
+        "Coordinator\n            arm inquire(transaction)",
+        "Coordinator",
+    ),
+    "no election after a crash": (ELECTION, "elects", "recover: arm election", "recover: pass"),
+    "one vote request": (
+        ELECTION,
+        "who_stands_alone_leads",
+        "broadcast RequestVote(term) to Server",
+        "pass",
+    ),
+    "no release after a crash": (TICKETS, "served", "recover: arm work", "recover: pass"),
+    "lossy tickets": (
+        TICKETS,
+        "served",
+        "send Done(ticket) to Dispenser",
+        "if false: send Done(ticket) to Dispenser",
+    ),
+    "volatile echoes": (BROADCAST, "delivers", "durable echoes", "echoes"),
+    "one retry": (PAXOS, "decides", "to Acceptor\n        arm retry", "to Acceptor"),
+}
+
+
+@pytest.mark.parametrize(
+    "mutant",
+    [
+        pytest.param(name, marks=pytest.mark.ci if n < 2 else pytest.mark.slow)
+        for n, name in enumerate(MUTANTS)
+    ],
+)
+def test_a_mutant_that_stalls_is_not_proved(tmp_path, mutant):
+    text, name, old, new = MUTANTS[mutant]
+    assert text.count(old) == 1
+    spec = written(tmp_path, text.replace(old, new))
+    result = accordant.verify(spec, only=name, search=10, jobs=1)
+    (claim,) = result.data["eventualities"]
+    assert claim["status"] != "proved"
+    assert claim["proof"]["counterexample"]
