@@ -189,6 +189,7 @@ def test_the_pins_cover_every_kind_of_node():
     never_code |= {"Quantified", "Recalled", "Sent", "Survives"}
     never_code |= {
         "Ahead",
+        "Armed",
         "Deadline",
         "Linearize",
         "Operation",

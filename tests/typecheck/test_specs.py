@@ -123,6 +123,7 @@ def test_all_constructs_has_them_all() -> None:
     protocol = checked_file("tests/specs/all_constructs.accord")
     used = {type(node) for node in everything(protocol, set())}
     used |= {type(node) for path in FEATURES for node in checked.walk(checked_file(path))}
+    used |= {type(node) for node in checked.walk(checked_file("specs/two_phase_commit.accord"))}
     closed: tuple[object, ...] = (
         checked.Expression,
         checked.Statement,

@@ -145,7 +145,8 @@ def _of_timer(
         return failure(span)
     if name is None or subject is None or not isinstance(subject.type, RoleType):
         help_ = f"write `{word}(n.retry)`, or `{word}(n.retry(x))` for a timer with fields"
-        return place.error(Code.BAD_CLOCKS, f"`{word}` takes a timer of a node", span, help_)
+        code = Code.BAD_PROOF if kind is checked.Armed else Code.BAD_CLOCKS
+        return place.error(code, f"`{word}` takes a timer of a node", span, help_)
     timer = place.symbols.timer(subject.type, name)
     if timer is None:
         return failure(span)

@@ -1,1 +1,1 @@
-"""Tests of `at most once` and `fifo` links in the model and in inference."""
+"""Tests of written proofs of `eventually`."""
