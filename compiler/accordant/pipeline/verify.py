@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from accordant.deadline import budget
 from accordant.describe.verify import verification, with_verdict
 from accordant.document.proofs import Verification
 from accordant.document.status import UNFINISHED
@@ -28,7 +29,7 @@ from accordant.pipeline.upgrade_plan import Plan, plan_of
 from accordant.verdict import NotReached, Reachable, Report, Result, Unknown, report_so_far
 
 if TYPE_CHECKING:
-    from accordant_common.workers.pool import Crew
+    from accordant_common.workers.pool import WorkerPool
 
     from accordant.pipeline.upgrade_verdicts import Checked
 
@@ -58,7 +59,8 @@ def verify(
             call.begin(one.model.name, Warnings.of(() if settings.previous else one.warnings))
             if not settings.only or {*settings.only} & {*names_of(one.model)}:
                 own = sized_for(one.model, settings, models)
-                documents.append(_verify(one, plan, own, pool, call, keep))
+                with budget(settings.timeout):
+                    documents.append(_verify(one, plan, own, pool, call, keep))
     return documents
 
 
@@ -66,7 +68,7 @@ def _verify(
     one: Compiled,
     plan: Plan | None,
     settings: VerifySettings,
-    pool: Crew | None,
+    pool: WorkerPool | None,
     call: Call,
     keep: Keep,
 ) -> Verification:
@@ -112,7 +114,7 @@ class _Stream:
         empty = verification(report_so_far(one.model, ()), one.source.path)
         self._document = replace(empty, status=UNFINISHED)
 
-    def prove(self, settings: VerifySettings, pool: Crew | None) -> Report:
+    def prove(self, settings: VerifySettings, pool: WorkerPool | None) -> Report:
         """Return the report. After an interrupt, show the verdicts that were held back."""
         try:
             return prove(self._one, settings, pool, self._call, self._add)
