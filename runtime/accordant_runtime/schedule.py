@@ -26,13 +26,15 @@ them sending what it likes.
 With shared constants, the header has `"shared"`. With clocks, it has their first readings in
 nanoseconds, `"clocks": {"p1": 0, …}`; `{"step": "tick", "clocks": …}` lets time pass until they
 have other readings, and the step of a handler has `"now"`, in milliseconds.
+
+With `"stable"` in the header, a stable phase follows the steps (simulation/stable.py).
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any, assert_never
 
 from accordant_common.errors import AccordantError
@@ -63,6 +65,19 @@ class ScheduleError(AccordantError):
 
 
 @dataclass(frozen=True, slots=True)
+class Stabilization:
+    """A stable phase that checks the liveness `claim`, in at most so many `steps`.
+
+    `seed` decides its choices. `loss` is the share of the undelivered messages that it loses.
+    """
+
+    claim: str
+    seed: int
+    steps: int
+    loss: float
+
+
+@dataclass(frozen=True, slots=True)
 class Schedule:
     """An execution of `protocol` on `cluster`.
 
@@ -77,6 +92,7 @@ class Schedule:
     constants: Mapping[NodeId, Mapping[str, object]] = field(default_factory=dict)
     steps: tuple[Entry, ...] = ()
     clocks: Mapping[NodeId, int] = field(default_factory=dict)
+    stable: Stabilization | None = None
 
     def with_steps(self, steps: tuple[Entry, ...]) -> Schedule:
         """Return the schedule with other steps."""
@@ -120,6 +136,8 @@ def dumps(module: Module, schedule: Schedule) -> str:
         header["shared"] = shared
     if schedule.clocks:
         header["clocks"] = dict(schedule.clocks)
+    if schedule.stable is not None:
+        header["stable"] = asdict(schedule.stable)
     lines = [f"  {json.dumps(key)}: {json.dumps(value)}," for key, value in header.items()]
     steps = [f"    {json.dumps(encode_step(codec, step))}" for step in schedule.steps]
     body = "[]" if not steps else "[\n" + ",\n".join(steps) + "\n  ]"
@@ -195,7 +213,19 @@ def loads(module: Module, text: str) -> Schedule:
     steps = tuple(_step(module, codec, roles, index, step) for index, step in enumerate(given))
     clocks = _clocks(module, roles, data["clocks"], "clocks") if "clocks" in data else {}
     sha256 = str(data.get("spec_sha256", ""))
-    return Schedule(module.PROTOCOL, sha256, cluster, constants, steps, clocks)
+    stable = _stabilization(data["stable"]) if "stable" in data else None
+    return Schedule(module.PROTOCOL, sha256, cluster, constants, steps, clocks, stable)
+
+
+def _stabilization(data: Json) -> Stabilization:
+    match data:
+        case {"claim": str(claim), "seed": int(seed), "steps": int(steps), "loss": loss}:
+            if steps > 0 and isinstance(loss, int | float) and 0 <= loss <= 1 and len(data) == 4:
+                return Stabilization(claim, seed, steps, loss)
+    raise ScheduleError(
+        "`stable` needs exactly the name of a `claim`, an integer `seed`, a positive number of "
+        "`steps`, and a `loss` from 0 to 1"
+    )
 
 
 def _clocks(

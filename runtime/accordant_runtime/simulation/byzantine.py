@@ -110,7 +110,7 @@ class Adversary:
         class_, receivers = random.choice(ways)
         known: dict[Shape, list[object]] = defaultdict(list)
         for message in around:
-            _collect(self._shapes[type(message)], message, known)
+            collect_values(self._shapes[type(message)], message, known)
         for _ in range(_TRIES):
             message = class_(*(self._value(part, known) for part in self._shapes[class_].parts))
             if self._possible(message):
@@ -124,9 +124,9 @@ class Adversary:
         return self._draws[shape](self._random)
 
 
-def _collect(shape: Shape, value: Any, known: dict[Shape, list[object]]) -> None:
+def collect_values(shape: Shape, value: Any, known: dict[Shape, list[object]]) -> None:
     """Add a value and those in it to what is known of their types."""
     known[shape].append(value)
     if not isinstance(shape, (SetShape, MapShape)):  # their order must not decide a run
         for part, inner in components(shape, value):
-            _collect(part, inner, known)
+            collect_values(part, inner, known)

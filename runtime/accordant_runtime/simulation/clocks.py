@@ -113,12 +113,12 @@ class Thresholds:
         self._constants = {name: list(types.constants(c)) for name, c in module.ROLES.items()}
         shared = [getattr(cluster, field) for field in shared_fields(module).values()]
         literals = types.table.get("int", ())
-        self._durations = {*_integers((literals, parameters(module, cluster), shared))}
+        self._durations = {*integers_in((literals, parameters(module, cluster), shared))}
 
     def draw(self, code: Role, now: int, random: Random) -> int | None:
         """Return a threshold after `now`, in milliseconds; None if there is none."""
-        stored = set(_integers([getattr(code, name) for name in self._attributes[code.ROLE]]))
-        own = _integers([getattr(code, name) for name in self._constants[code.ROLE]])
+        stored = set(integers_in([getattr(code, name) for name in self._attributes[code.ROLE]]))
+        own = integers_in([getattr(code, name) for name in self._constants[code.ROLE]])
         durations = self._durations.union(own)
         direct, derived = (
             sorted(value for value in values if now < value < now + _FURTHEST)
@@ -128,14 +128,15 @@ class Thresholds:
         return random.choice(values) if values else None
 
 
-def _integers(value: object) -> Iterator[int]:
+def integers_in(value: object) -> Iterator[int]:
+    """Yield the integers in a value, at any depth."""
     if type(value) is int:
         yield value
     elif isinstance(value, dict):
-        yield from _integers(list(value.items()))
+        yield from integers_in(list(value.items()))
     elif isinstance(value, tuple | list | set | frozenset):
         for part in value:
-            yield from _integers(part)
+            yield from integers_in(part)
     else:
         for name in getattr(value, "__match_args__", ()):
-            yield from _integers(getattr(value, name))
+            yield from integers_in(getattr(value, name))

@@ -11,7 +11,7 @@ copy once, the latter in order; clocks keep to their drift, and timers to their 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import assert_never
 
@@ -115,8 +115,10 @@ def replay(
     *,
     skip_impossible: bool = False,
     adapt: bool = False,
+    player: Player | None = None,
+    steps: Iterable[Entry] | None = None,
 ) -> Replay:
-    """Take the steps of `schedule` in order.
+    """Take the steps of `schedule` in order, or `steps`, which may watch the `player` as they go.
 
     A step that is impossible (a message that was never sent, a step of a node that is down,
     a question without an answer) raises `ReplayError`, or is skipped if `skip_impossible`. With
@@ -125,7 +127,7 @@ def replay(
     node's clock reads, except with `skip_impossible`, which corrects it. An observer with a method
     `admits(step)` can declare further steps impossible, and with `adapted(step)` adapt them.
     """
-    player = Player(module, schedule)
+    player = player or Player(module, schedule)
     taken: list[Entry] = []
     skipped: list[int] = []
     ignored: list[int] = []
@@ -141,7 +143,7 @@ def replay(
     adapted = getattr(observer, "adapted", lambda step: step)
     admits = getattr(observer, "admits", lambda _: True)
     latest = 0  # where the outputs of the previous step begin
-    for index, step in enumerate(schedule.steps):
+    for index, step in enumerate(schedule.steps if steps is None else steps):
         if not isinstance(step, Tick):
             step = player.stamped(adapted(step) if adapt else step, always=skip_impossible)
         reason = player.obstacle(step)
