@@ -121,8 +121,9 @@ def test_an_object_that_hangs_is_interrupted():
 @pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
 def test_omissions_can_be_allowed_and_still_hide_no_wrong_step():
-    for code in (NoTimers, IgnoresEarlyAborts):
-        assert commit(code, allow_omissions=True).ok
+    assert commit(IgnoresEarlyAborts, allow_omissions=True).ok
+    assert commit(NoTimers, allow_omissions=True, safety_only=True).ok
+    assert commit(NoTimers, allow_omissions=True).violation.kind == "liveness"
     assert commit(VotesBeforeSaving, allow_omissions=True).status == "violation"
 
 
@@ -229,7 +230,13 @@ def test_generated_code_behind_the_interface_passes(name, monkeypatch):
         sizes |= dict.fromkeys(module.ROLES.keys() - module.SINGLE, 4)
     play = dict.fromkeys(module.ROLES, partial(Wrapped, module))
     result = accordant.simulate(name, play=play, nodes=sizes, seeds=4, steps=120)
-    assert result.status == "no violation", result.text
+    # Four seeds need not reach the premise of every `eventually`.
+    idle = {
+        c["name"] for c in result.data.get("liveness", ()) if not c["recovered"] + c["undecided"]
+    }
+    assert result.data["unchecked"].keys() == idle, result.text
+    assert result.status == ("unknown" if idle else "no violation"), result.text
+    assert result.data["violation"] is None
 
 
 # --- fixtures ------------------------------------------------------------------------------------

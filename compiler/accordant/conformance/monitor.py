@@ -65,11 +65,12 @@ class Violation:
     `property`: the property called `name` fails in the state after the step; `assertion`: the
     assertion called `name` fails in the step; `mismatch`: the code's step is not one of the
     model's, `name` is the handler's or the variable's; `nondeterminism`: two runs of one seed
-    differ. `step` counts the steps of the run from 1, crashes and restarts among them; it is
-    0 for the initial state. `detail` is for a person.
+    differ; `liveness`: the run is stuck in a stable phase after the step. `step` counts the steps
+    of the run from 1, crashes and restarts among them; it is 0 for the initial state. `detail` is
+    for a person.
     """
 
-    kind: Literal["property", "mismatch", "assertion", "nondeterminism"]
+    kind: Literal["property", "mismatch", "assertion", "nondeterminism", "liveness"]
     name: str
     step: int
     detail: str
@@ -87,7 +88,14 @@ class Monitor:
     The run is stopped at the first violation; `failure` is then what is known of a mismatch.
     `coverage` is what the run has covered so far. `action` is what the last step was in the model;
     of a mismatch, what it may have been.
+
+    For those who follow a run: if `moves` is a list, the model's steps are appended to it.
+    `revisions` counts how often earlier states got another meaning. Where the code's state cannot
+    be seen, `unsure` counts the steps that may have changed it unnoticed, and `hidden_delay` is how
+    many milliseconds it may wait without a sign.
     """
+
+    hidden_delay = 0
 
     def __init__(
         self,
@@ -103,6 +111,10 @@ class Monitor:
         self.action: Action | None = None
         self.step = 0
         self.time: int | None = None  # of the next step, if steps are not ordered by their numbers
+        self.moves: list[tuple[Action, Mapping[Var, Hashable], Mapping[Symbol, Change]]] | None = (
+            None
+        )
+        self.revisions = self.unsure = 0
         self._check = check
         self._readings: Mapping[NodeId, int] = {}
         self._running = False
@@ -131,6 +143,16 @@ class Monitor:
     def structure(self) -> Structure:
         """The state of the model, equal to the run's, to keep: a copy of all of it."""
         return self._state.freeze()
+
+    @property
+    def state(self) -> Structure:
+        """The state of the model itself, which changes with each step."""
+        return self._now
+
+    @property
+    def machine(self) -> Machine:
+        """The executable model."""
+        return self._machine
 
     @property
     def assumes(self) -> bool:
@@ -326,6 +348,7 @@ class Monitor:
                 continue
             if row not in self._now.relations[byzantine.faulty]:
                 self._state.move({byzantine.faulty: Change(frozenset({row}))})
+                self.revisions += 1
                 if self._check == "every":
                     self._check_properties({byzantine.faulty})
         for action in self._actions[self._roles[step.node], system.Forged, name]:
@@ -470,6 +493,8 @@ class Monitor:
         for name, detail in self.objects.record(action, arguments, self._now, time):
             self._report("property", name, detail)
         self._abstraction.move(action, arguments, change)
+        if self.moves is not None:
+            self.moves.append((action, arguments, change))
         if self._check == "every":
             self._check_properties(change.keys())
 

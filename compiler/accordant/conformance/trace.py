@@ -638,6 +638,7 @@ class _Checker:
         if not self._monitor.violations:
             return
         violation: Violation = self._monitor.violations[0]
+        assert violation.kind != "liveness"  # a monitor judges single steps
         failure = self._monitor.failure
         explained = nearest(failure) if failure is not None else None
         raise _Stop(

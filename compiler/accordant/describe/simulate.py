@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from math import ceil
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import NANOSECONDS, Module, links
@@ -13,7 +15,7 @@ from accordant_runtime.schedule import Schedule, dumps, encode_step
 from accordant_runtime.shared import encode_shared
 from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.replay import Replay, replay
-from accordant_runtime.step import Deliver, Tick
+from accordant_runtime.step import Deliver, Entry, Tick
 
 from accordant.conformance import Monitor, Violation
 from accordant.conformance.coverage import handlers
@@ -25,6 +27,10 @@ from accordant.model.system import Model
 from accordant.report.html.document import Execution
 from accordant.report.html.runs import claim_lines, ending_of, titled
 from accordant.testing.campaign import CampaignResult, Failure, Plan
+from accordant.testing.liveness.seeds import Tally
+
+STABLE_SHOWN: Final = 20
+"""How many steps of a stable phase are shown."""
 
 
 def simulation(
@@ -40,7 +46,8 @@ def simulation(
 ) -> doc.Simulation:
     """Return the result of a campaign on the module at `path`, which a command calls `named`."""
     model, coverage = plan.model, result.coverage
-    shrunk = broken.reproduced.shrunk.schedule if broken and broken.reproduced else None
+    again = None if broken is None else broken.reproduced
+    shrunk = None if again is None else again.shrunk.schedule
     actions = [] if model is None else list(handlers(model))
     never = {} if model is None else dict(coverage.untaken(model))
     texts = {} if model is None else {s.line: " ".join(s.text.split()) for s in model.assumed}
@@ -51,7 +58,8 @@ def simulation(
         steps=result.steps,
         claims=common.claims(model),
         safety_only=not plan.invariants,
-        listing=None if shrunk is None else listing(module, shrunk),
+        listing=None if again is None else listing(module, again.shrunk.schedule, again.stable),
+        liveness=liveness(model, result.liveness),
         check=plan.check,
         versions=_versions(module),
         seeds=result.seeds,
@@ -86,8 +94,10 @@ def replayed(
     result: Replay,
     violations: Sequence[Violation],
     status: str,
+    tallies: Mapping[str, Tally],
+    stable: Sequence[Entry],
 ) -> doc.Replay:
-    """Return the result of one schedule."""
+    """Return the result of one schedule, and of the `stable` steps that follow it."""
     encode = Codec(module).encode_message
     return doc.Replay(
         **common.header(path, module.PROTOCOL, status),
@@ -95,11 +105,44 @@ def replayed(
         steps=len(schedule.steps),
         claims=common.claims(model),
         safety_only=False,
-        listing=listing(module, schedule),
-        ignored=list(result.ignored),
-        outputs=[doc.Output(o.node, o.index + 1, encode(o.output)) for o in result.outputs],
+        listing=listing(module, schedule, stable),
+        liveness=liveness(model, tallies),
+        ignored=[index for index in result.ignored if index < len(schedule.steps)],
+        outputs=[
+            doc.Output(o.node, o.index + 1, encode(o.output))
+            for o in result.outputs
+            if o.index < len(schedule.steps) + STABLE_SHOWN
+        ],
         violations=[doc.Violation(v.kind, v.name, v.step, v.detail) for v in violations],
     )
+
+
+def liveness(model: Model | None, tallies: Mapping[str, Tally]) -> list[doc.Liveness]:
+    """Return what came of the stable phases of each claim that had any."""
+    return [
+        doc.Liveness(
+            name=claim.name,
+            place=common.place(claim.span),
+            runs=tally.runs,
+            steps=tally.steps,
+            premise_held=tally.premise,
+            recovered=len(tally.recoveries),
+            stuck=tally.stuck,
+            undecided=len(tally.undecided),
+            milliseconds=_distribution(one.milliseconds for one in tally.recoveries),
+            messages=_distribution(one.messages for one in tally.recoveries),
+        )
+        for claim in (() if model is None else model.eventualities)
+        if (tally := tallies.get(claim.name)) is not None
+    ]
+
+
+def _distribution(values: Iterable[int]) -> doc.Distribution | None:
+    """Return the nearest-rank percentiles, each of which is one of the values."""
+    if not (ranked := sorted(values)):
+        return None
+    at = [ranked[max(0, ceil(percent * len(ranked) / 100) - 1)] for percent in range(101)]
+    return doc.Distribution(at[50], at[90], at[99], at[100], at)
 
 
 def found(one: Violation, seed: int | None, origin: str | None = None) -> doc.FoundViolation:
@@ -127,20 +170,22 @@ def _versions(module: Module) -> str | None:
     return f"{hashes}, {how}{' and back' if last.rollback else ''}"
 
 
-def listing(module: Module, schedule: Schedule) -> doc.Listing:
+def listing(module: Module, schedule: Schedule, stable: Sequence[Entry] = ()) -> doc.Listing:
     """Return a schedule as text: each step as in its file, with repeated deliveries marked."""
     codec, first, lines = Codec(module), dict[object, int](), []
     once = {class_ for class_, link in links(module).items() if link.once}
-    for number, step in enumerate(schedule.steps, 1):
+    end = len(schedule.steps)
+    for number, step in enumerate((*schedule.steps, *stable[:STABLE_SHOWN]), 1):
         line = json.dumps(encode_step(codec, step))
         if isinstance(step, Tick):
             line = f"time passes until {_readings(step.clocks)}"
-        elif isinstance(step, Deliver) and type(step.message) not in once:
+        elif isinstance(step, Deliver) and type(step.message) not in once and number <= end:
             earliest = first.setdefault((step.sender, step.node, step.message), number)
             if earliest != number:
                 line += f" (duplicate of step {earliest})"
         lines.append(line)
-    return doc.Listing(list(_start(module, schedule)), lines)
+    after = None if schedule.stable is None else lines[end:]
+    return doc.Listing(list(_start(module, schedule)), lines[:end], after)
 
 
 def _start(module: Module, schedule: Schedule) -> Iterator[str]:
@@ -162,9 +207,16 @@ def _readings(clocks: Iterable[tuple[str, int]]) -> str:
 
 
 def run_again(
-    model: Model | None, module: Module, schedule: Schedule, title: str, violation: Violation | None
+    model: Model | None,
+    module: Module,
+    schedule: Schedule,
+    title: str,
+    violation: Violation | None,
+    stable: Sequence[Entry] = (),
 ) -> Execution:
     """Return the steps of the code on a schedule. A violation ends it, and replaces the title."""
+    remarks = [f"The network is stable after step {len(schedule.steps)}."] * bool(schedule.stable)
+    schedule = schedule.with_steps((*schedule.steps, *stable[: 3 * STABLE_SHOWN]))
     monitor = None if model is None else Monitor(model, check="end", invariants=False)
     log = StepLog(monitor)
     result = replay(module, schedule, Watched(monitor, log))
@@ -175,10 +227,11 @@ def run_again(
         assert code is not None
         log.after(step, code, ())
     if violation is None:
-        return log.execution(title, "plain")
-    return log.execution(
+        return replace(log.execution(title, "plain"), remarks=tuple(remarks))
+    shown = log.execution(
         titled(violation.kind, violation.name),
         "bad",
         ending=ending_of(violation.kind, violation.name, violation.detail),
         ending_lines=claim_lines(common.claims(model), violation.name),
     )
+    return replace(shown, remarks=tuple(remarks))

@@ -72,10 +72,43 @@ class FoundViolation(Violation, frozen=True):
 
 
 class Listing(Record, frozen=True):
-    """A schedule as text: how the nodes `start`, and a line for each step."""
+    """A schedule as text: how the nodes `start`, and a line for each step.
+
+    If a stable phase follows, `stable` has its first steps.
+    """
 
     start: list[str]
     steps: list[str]
+    stable: list[str] | None = None
+
+
+class Distribution(Record, frozen=True):
+    """The median and other percentiles of a figure; `percentiles` has all from 0 to 100."""
+
+    p50: int
+    p90: int
+    p99: int
+    max: int
+    percentiles: list[int]
+
+
+class Liveness(Record, frozen=True):
+    """The `runs` that ended in a stable phase for an `eventually` claim, and the phases' `steps`.
+
+    In the runs that `recovered`, a goal was due in the phase and was met. That took `milliseconds`
+    of simulated time and so many delivered `messages`; both are null if no run recovered.
+    """
+
+    name: str
+    place: Place | None
+    runs: int
+    steps: int
+    premise_held: int
+    recovered: int
+    stuck: int
+    undecided: int
+    milliseconds: Distribution | None
+    messages: Distribution | None
 
 
 class Run(Document, frozen=True, kw_only=True):
@@ -86,6 +119,7 @@ class Run(Document, frozen=True, kw_only=True):
     claims: list[Claim]
     safety_only: bool
     listing: Listing | None
+    liveness: list[Liveness] = []
 
 
 class Delay(Record, frozen=True):

@@ -61,10 +61,6 @@ def _cache() -> Any:
     return option(kinds.CACHE, where, True, "--cache")
 
 
-def _safety_only() -> Any:
-    return option(FLAG, "evaluate safety properties, not invariants", False)
-
-
 def _module_spec() -> Any:
     return option(SPEC, "the spec (default: the path recorded in the module)")
 
@@ -257,7 +253,9 @@ class SimulateSettings(Settings):
         "evaluate properties after every step or at the end; `off` also skips conformance checking",
         "every",
     )
-    safety_only: bool = _safety_only()
+    safety_only: bool = option(
+        FLAG, "evaluate safety properties, not invariants or `eventually` properties", False
+    )
     faults: Literal["all", "none"] = option(
         one_of("all", "none"), "inject every kind of fault, or none", "all"
     )
@@ -317,7 +315,7 @@ class TraceSettings(ConformanceSettings):
     properties: int | Literal["never", "end"] = option(
         kinds.INTERVAL, "also evaluate the properties, after every N steps or at the `end`", "never"
     )
-    safety_only: bool = _safety_only()
+    safety_only: bool = option(FLAG, "evaluate safety properties, not invariants", False)
 
 
 @dataclass(frozen=True, kw_only=True)

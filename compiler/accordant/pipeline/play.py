@@ -9,18 +9,20 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import product
 from pathlib import Path
 from typing import Final, Literal
 
 from accordant_runtime.contract import Module
 from accordant_runtime.membership import by_role, make_cluster, parameters
 from accordant_runtime.schedule import Schedule
+from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.step import Start
 
 from accordant.conformance.coverage import Coverage, handlers, unfired
 from accordant.deadline import OutOfTime, limited
 from accordant.describe import common
-from accordant.describe.simulate import encoded, listing, retry
+from accordant.describe.simulate import encoded, listing, liveness, retry
 from accordant.describe.simulate import found as violation_of
 from accordant.document import runs
 from accordant.model.system import Model
@@ -30,12 +32,14 @@ from accordant.pipeline.replay import read_schedule, save_schedule
 from accordant.pipeline.schedules import schedule_of
 from accordant.report.text.plurals import plural
 from accordant.testing.campaign import Plan
+from accordant.testing.liveness.seeds import Tally, undecided
 from accordant.testing.model_based.branches import Target
 from accordant.testing.model_based.campaign import (
     Played,
     completed,
     play_schedule,
     play_seed,
+    play_stable,
     shrunk,
 )
 from accordant.testing.model_based.cast import TIMEOUT, Cast, Player
@@ -80,6 +84,7 @@ class _Tally:
     unobserved: Mapping[str, int] = field(default_factory=dict)
     unchecked: Mapping[str, str] = field(default_factory=dict)
     plan: Plan | None = None
+    liveness: dict[str, Tally] = field(default_factory=dict)
 
     @property
     def verdict(self) -> Literal["no violation", "violation", "nothing checked", "unknown"]:
@@ -87,6 +92,8 @@ class _Tally:
         if self.failure is not None:
             return "unknown" if self.failure.undecided else "violation"
         if self.unchecked or (self.unobserved and self.replayed is None):  # a replay may end soon
+            return "unknown"
+        if any(tally.undecided for tally in self.liveness.values()):
             return "unknown"
         checked = any if self.replayed is not None else all
         return "no violation" if checked(self.handled.values()) else "nothing checked"
@@ -182,10 +189,16 @@ class ModelBasedTest:
         for number, schedule in enumerate(found.schedules):
             call.advance(number, len(found.schedules), "directed schedules")
             yield f"directed schedule {number + 1}", None, self._schedule(schedule)
+        claims, faulty = plan.liveness(module), dict[int, Schedule]()
         for seed in range(plan.first_seed, plan.first_seed + plan.seeds):
             call.advance(report.seeds, plan.seeds, plural(report.steps, "step"))
             report.seeds += 1
-            yield f"seed {seed}", seed, play_seed(self._monitor, plan, seed)
+            yield f"seed {seed}", seed, (run := play_seed(self._monitor, plan, seed))
+            if claims:
+                faulty[seed] = run.schedule
+        for number, (seed, claim) in enumerate(product(faulty, claims)):
+            call.advance(number, len(faulty) * len(claims), "stable phases")
+            yield f"seed {seed}", seed, play_stable(self._monitor, plan, seed, faulty[seed], claim)
 
     def _executions(self, plan: Plan) -> Iterator[tuple[str, Trace | None]]:
         """Yield the spec's scenarios, and a counterexample if the module is not proved.
@@ -217,6 +230,8 @@ class ModelBasedTest:
         return play_schedule(self._monitor, completed(self._monitor, schedule))
 
     def _count(self, run: Played) -> Played:
+        if run.stable is not None:
+            self._report.liveness.setdefault(run.stable.claim.name, Tally()).count(run.stable)
         self._report.runs += 1
         self._report.steps += len(run.schedule.steps)
         self._coverage.add(self._monitor.coverage)
@@ -226,6 +241,7 @@ class ModelBasedTest:
     def _unchecked(self) -> dict[str, str]:
         """Return what could not have failed in any run, by name, each with the reason."""
         found = unfired(self._timeouts) | self._coverage.unchecked(self._model)
+        found |= undecided(self._report.liveness)
         for name in self._cast.players:
             nodes = {node: role for node, role in self._played.items() if name in (node, role)}
             actions = (a for a in handlers(self._model) if a.role in nodes.values())
@@ -257,7 +273,8 @@ class ModelBasedTest:
             steps=report.steps,
             claims=common.claims(self._model),
             safety_only=not self._invariants,
-            listing=None if failure is None else listing(module, failure.schedule),
+            listing=None if failure is None else _listing(module, failure),
+            liveness=liveness(self._model, report.liveness),
             played=dict(report.players),
             runs=report.runs,
             seeds=report.seeds,
@@ -278,7 +295,7 @@ class ModelBasedTest:
             else violation_of(violation, report.seed, report.origin),
             flaky=report.flaky,
             shrunk=report.shrunk,
-            replayed=None if report.replayed is None else listing(module, report.replayed.schedule),
+            replayed=None if report.replayed is None else _listing(module, report.replayed),
             skipped=0 if report.replayed is None else report.replayed.skipped,
             schedule=None if failure is None else encoded(module, failure.schedule),
             saved=None if report.saved is None else str(report.saved),
@@ -292,3 +309,7 @@ class ModelBasedTest:
         }
         self._call.report(document, Extras(objects=objects))
         return document
+
+
+def _listing(module: Module, run: Played) -> runs.Listing:
+    return listing(module, run.schedule, steps_of(run.stable.records if run.stable else ()))

@@ -10,7 +10,9 @@ from typing import Literal
 from accordant_common.text_files import TextError, read_data
 from accordant_runtime.contract import Module
 from accordant_runtime.schedule import Schedule, ScheduleError, dumps, loads
+from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.simulation.replay import Replay, ReplayError, replay
+from accordant_runtime.step import Entry
 
 from accordant.conformance import Monitor, Violation
 from accordant.describe.simulate import replayed, run_again
@@ -20,7 +22,10 @@ from accordant.frontend import Compiled
 from accordant.model.system import Model
 from accordant.pipeline.calls import Call, Extras
 from accordant.pipeline.overwriting import schedule_path
-from accordant.testing.campaign import asserted
+from accordant.testing.campaign import asserted, stable_violation
+from accordant.testing.liveness.runs import StableRun
+from accordant.testing.liveness.seeds import Tally
+from accordant.testing.liveness.stalls import explained
 
 
 def run_schedule(
@@ -34,15 +39,24 @@ def run_schedule(
     """Run a schedule, or the one in a file, on the module from `path`."""
     schedule = read_schedule(module, given) if isinstance(given, Path) else given
     model = None if one is None else one.model
+    tallies: dict[str, Tally] = {}
+    stable: tuple[Entry, ...] = ()
     try:
         result, violations = _checked_replay(module, model, schedule, check)
+        if model is not None and schedule.stable is not None and not violations:
+            run = StableRun(module, Monitor(model, check=check), schedule)
+            tallies[run.claim.name] = Tally()
+            tallies[run.claim.name].count(run.play(strict=True, probe=True))
+            found = explained(run) if run.stuck else stable_violation(run)
+            result, violations, stable = run.result, [found] if found else [], steps_of(run.records)
     except ReplayError as error:
         raise UsageError(f"{given if isinstance(given, Path) else 'replay'}: {error}") from None
     status = "no violation" if len(result.records) > len(result.ignored) else "nothing checked"
+    status = "unknown" if any(tally.undecided for tally in tallies.values()) else status
     status, first = "violation" if violations else status, next(iter(violations), None)
-    document = replayed(module, path, model, schedule, result, violations, status)
+    document = replayed(module, path, model, schedule, result, violations, status, tallies, stable)
     shown = schedule if first is None else schedule.with_steps(schedule.steps[: first.step])
-    steps = partial(run_again, model, module, shown, "The schedule", first)
+    steps = partial(run_again, model, module, shown, "The schedule", first, stable)
     objects = {"violation": first, "schedule": schedule}
     call.report(document, Extras(one.source if one else None, steps=steps, objects=objects))
     return document

@@ -45,6 +45,7 @@ from accordant.testing.campaign import (
     reproduce,
     run_campaign,
 )
+from accordant.testing.liveness.seeds import undecided
 from accordant.testing.model_based.connection import PlayError
 
 if TYPE_CHECKING:
@@ -154,6 +155,7 @@ def _advance(call: Call, module: Module, path: Path, state: Progress) -> None:
 def _unchecked(module: Module, model: Model | None, result: CampaignResult) -> dict[str, str]:
     """Return what could not have failed in any seed, by name, each with the reason."""
     found = unfired(result.timeouts) | ({} if model is None else result.coverage.unchecked(model))
+    found |= undecided(result.liveness)
     if mixture_of(module) is not None and not result.faults.get("upgrades"):
         found["the upgrade"] = "no node changed its version"
     return found
@@ -174,15 +176,17 @@ def _broken(
         reproduced = limited(None, partial(reproduce, plan, found.seed))
         if reproduced is not None and model is not None and time_left() > 0:
             reproduced = limited(None, partial(shortened, module, model, plan, reproduced))
-    return Failure(found.seed, found.violation, reproduced)
+    explained = reproduced.violation if found.stuck and reproduced else found.violation
+    return Failure(found.seed, explained, reproduced)
 
 
 def _steps(module: Module, plan: Plan, broken: Failure | None) -> Execution | None:
     """Return the execution for a page: that of the violation, or else of the first seed."""
     if broken is not None and (found := broken.reproduced) is not None:
-        return run_again(plan.model, module, found.shrunk.schedule, "", found.violation)
-    if broken is None and (schedule := recorded(plan, plan.first_seed)) is not None:
-        return run_again(plan.model, module, schedule, f"Seed {plan.first_seed}", None)
+        schedule = found.shrunk.schedule
+        return run_again(plan.model, module, schedule, "", found.violation, found.stable)
+    if broken is None and (first := recorded(plan, plan.first_seed)) is not None:
+        return run_again(plan.model, module, first, f"Seed {plan.first_seed}", None)
     return None
 
 

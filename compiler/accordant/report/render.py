@@ -96,6 +96,7 @@ def part(document: Document, tone: Tone, spec: Spec | None, steps: Execution | N
     """
     from accordant.report.html import runs as of_runs
     from accordant.report.html import torture, verify
+    from accordant.report.html.recovery import recovery_plots
 
     match document:
         case proofs.Verification():
@@ -106,6 +107,8 @@ def part(document: Document, tone: Tone, spec: Spec | None, steps: Execution | N
             found = of_runs.simulation_part(document, steps)
         case runs.Replay():
             found = of_runs.replay_part(document)
+        case runs.ModelBasedTest():
+            return replace(_plain(document, tone), pictures=(*recovery_plots(document.liveness),))
         case runs.TraceCheck():
             found = of_runs.trace_part(document)
         case runs.Torture():
@@ -114,7 +117,11 @@ def part(document: Document, tone: Tone, spec: Spec | None, steps: Execution | N
             summary = f"{done:,} of {plural(seeds, 'seed')}, {plural(document.steps, 'step')}"
             return Part(document.protocol, "open", "not finished", summary)
         case _:
-            report = text(document)
-            summary = report.partition("\n")[0].removeprefix("# ")
-            return Part(document.protocol, tone, document.status, summary, logs={"Report": report})
+            return _plain(document, tone)
     return replace(found, spec=spec, executions=() if steps is None else (steps,))
+
+
+def _plain(document: Document, tone: Tone) -> Part:
+    report = text(document)
+    summary = report.partition("\n")[0].removeprefix("# ")
+    return Part(document.protocol, tone, document.status, summary, logs={"Report": report})

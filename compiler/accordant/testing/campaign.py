@@ -30,6 +30,8 @@ from accordant_runtime.membership import make_cluster, nodes
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.shared import SHARED, decode_shared, shared_constants, with_shared
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults
+from accordant_runtime.simulation.mixed import mixture_of
+from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.rollout import with_first_versions
 from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink, shrink_clocks
@@ -43,6 +45,9 @@ from accordant.conformance import CheckingError, Monitor, Violation
 from accordant.conformance.coverage import Coverage
 from accordant.conformance.requests import Possible, PossibleRequests
 from accordant.model.system import Model
+from accordant.testing.liveness.runs import StableRun
+from accordant.testing.liveness.seeds import Tally, stabilized
+from accordant.testing.liveness.stalls import explained, shrunk_stall, violation_of
 
 CHUNK: Final = 8
 
@@ -58,7 +63,8 @@ class Plan:
     step is checked against it, and its properties after each step or at the end, as `check` says
     (invariants too, or safety alone); without one, or if `check` is `off`, nothing is. The share
     `repeat` of the seeds is run twice. If `stop_early`, seeds after one with a violation are not
-    run; the smallest seed with a violation is found either way.
+    run; the smallest seed with a violation is found either way. A stuck run does not stop the
+    search for a safety violation, which is reported first.
     """
 
     module: str
@@ -77,6 +83,12 @@ class Plan:
     jobs: int = 1
     stop_early: bool = True
 
+    def liveness(self, module: Module) -> list[str]:
+        """Return the `eventually` claims that are checked, each in a stable phase of its own."""
+        if self.model is None or self.check == "off" or not self.invariants or mixture_of(module):
+            return []
+        return [claim.name for claim in self.model.eventualities]
+
 
 @dataclass(frozen=True, slots=True)
 class Found:
@@ -84,6 +96,11 @@ class Found:
 
     seed: int
     violation: Violation
+
+    @property
+    def stuck(self) -> bool:
+        """Whether it is one of liveness."""
+        return self.violation.kind == "liveness"
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,7 +125,8 @@ class CampaignResult:
     `ignored` were ignored. `busy` is the time that the workers simulated, added up, `seconds`
     that of the whole campaign. `outputs` counts outputs by name, `reached` the runs with any.
     `faults` counts what was injected by kind. `found` is in the order of seeds. `coverage` says
-    which handlers took a step, if runs were checked. `timeouts` is as in a `Run`.
+    which handlers took a step, if runs were checked. `timeouts` is as in a `Run`. The stable
+    phases count only in `liveness`, by claim.
     """
 
     seeds: int
@@ -123,6 +141,7 @@ class CampaignResult:
     found: tuple[Found, ...]
     coverage: Coverage = field(default_factory=Coverage)
     timeouts: Mapping[str, int] = field(default_factory=dict)
+    liveness: Mapping[str, Tally] = field(default_factory=dict)
 
     @property
     def handled(self) -> int:
@@ -162,6 +181,7 @@ class _Chunk:
     coverage: Coverage = field(default_factory=Coverage)
     timeouts: Counter[str] = field(default_factory=Counter)
     lines: dict[int, tuple[str, ...]] = field(default_factory=dict)
+    liveness: dict[str, Tally] = field(default_factory=dict)
 
 
 def run_campaign(
@@ -198,7 +218,7 @@ def run_campaign(
             if not chunk.repeat:
                 _add(total, chunk)
                 progress(Progress(total.seeds, plan.seeds, total.steps, len(total.found)))
-    found = sorted(total.found, key=lambda f: (f.seed, f.violation.step))
+    found = sorted(total.found, key=lambda f: (f.stuck, f.seed, f.violation.step))
     if plan.stop_early:
         found = found[:1]  # which of the later seeds were run is a matter of timing
     return CampaignResult(
@@ -214,6 +234,7 @@ def run_campaign(
         found=tuple(found),
         coverage=total.coverage,
         timeouts=dict(sorted(total.timeouts.items())),
+        liveness=total.liveness,
     )
 
 
@@ -228,6 +249,8 @@ def _add(total: _Chunk, chunk: _Chunk) -> None:
     total.timeouts.update(chunk.timeouts)  # keeps the zeros
     total.found += chunk.found
     total.coverage.add(chunk.coverage)
+    for claim, tally in chunk.liveness.items():
+        total.liveness.setdefault(claim, Tally()).add(tally)
 
 
 def _compare(first: tuple[str, ...], second: tuple[str, ...]) -> Violation | None:
@@ -246,16 +269,20 @@ def _compare(first: tuple[str, ...], second: tuple[str, ...]) -> Violation | Non
 
 @dataclass(frozen=True, slots=True)
 class _Seeds:
-    """Some seeds in a row; `repeat`: the second run of those that are run twice."""
+    """Some seeds in a row; `repeat`: the second run of those that are run twice.
+
+    Without `stable` they get no stable phases, since an earlier seed was stuck.
+    """
 
     first: int
     count: int
     repeat: bool
+    stable: bool = True
 
 
 def _chunks(plan: Plan, pool: WorkerPool) -> Generator[_Chunk, None, None]:
     """Yield what comes of the seeds. After a violation no later ones are begun, if none need be."""
-    found = False
+    found = stuck = False
 
     def pieces() -> Iterator[Piece[_Seeds]]:
         end = plan.first_seed + plan.seeds
@@ -263,18 +290,20 @@ def _chunks(plan: Plan, pool: WorkerPool) -> Generator[_Chunk, None, None]:
             if found and plan.stop_early:
                 return
             count = min(CHUNK, end - first)
+            seeds = _Seeds(first, count, False, stable=not (stuck and plan.stop_early))
             if any(_is_repeated(plan, seed) for seed in range(first, first + count)):
-                yield Piece(_Seeds(first, count, False), half=0)
+                yield Piece(seeds, half=0)
                 yield Piece(_Seeds(first, count, True), half=1)
             else:
-                yield Piece(_Seeds(first, count, False))
+                yield Piece(seeds)
 
     setup = _Setup(plan, locate(plan.module).read_bytes())
     with closing(pool.share(Job(begin, setup), pieces(), halves=plan.repeat > 0)) as answers:
         for _, chunk in answers:
             if isinstance(chunk, Lost):
                 raise CampaignError(chunk.reason or "a worker process ended unexpectedly")
-            found = found or bool(chunk.found)
+            found = found or not all(one.stuck for one in chunk.found)
+            stuck = stuck or bool(chunk.found)
             yield chunk
 
 
@@ -313,7 +342,10 @@ def begin(setup: _Setup) -> Callable[[_Seeds], _Chunk]:
                 if _is_repeated(plan, seed):
                     observer = monitor if monitor is not None and monitor.assumes else None
                     chunk.lines[seed] = _repeat(plan, module, seed, observer)
-            elif _run_seed(plan, module, seed, monitor, chunk) and plan.stop_early:
+                continue
+            stable = seeds.stable and not (chunk.found and plan.stop_early)
+            claims = plan.liveness(module) if stable else []
+            if _run_seed(plan, module, seed, monitor, chunk, claims) and plan.stop_early:
                 break
         return chunk
 
@@ -372,21 +404,36 @@ def simulate_seed(
 
 
 def _run_seed(
-    plan: Plan, module: Module, seed: int, monitor: Monitor | None, chunk: _Chunk
+    plan: Plan, module: Module, seed: int, monitor: Monitor | None, chunk: _Chunk, claims: list[str]
 ) -> bool:
-    """Run a seed and add it to the chunk; return whether it had a violation."""
+    """Run a seed and add it to the chunk; return whether it had a safety violation."""
     record = _is_repeated(plan, seed)
     chunk.seeds += 1
     started = time.perf_counter()
     try:
-        run = simulate_seed(plan, module, seed, monitor, record)
+        run = simulate_seed(plan, module, seed, monitor, record or bool(claims))
+        chunk.busy += time.perf_counter() - started
+        _count(module, run, monitor, chunk)
+        violation = _violation(run, monitor)
+        claims = [] if violation else claims
+        for phase in stable_runs(plan, module, seed, monitor, run.schedule, claims):
+            chunk.liveness.setdefault(phase.claim.name, Tally()).count(phase)
+            violation = stable_violation(phase)
     except CheckingError:
         raise
     except Exception as error:  # whatever a module raises is a finding about it
         detail = f"the code raised {type(error).__name__}: {error}"
-        chunk.found.append(Found(seed, Violation("mismatch", type(error).__name__, 0, detail)))
-        return True
-    chunk.busy += time.perf_counter() - started
+        violation = Violation("mismatch", type(error).__name__, 0, detail)
+    if violation is not None:
+        chunk.found.append(Found(seed, violation))
+        if violation.kind != "liveness":
+            return True
+    if record:
+        chunk.lines[seed] = lines(module, run)
+    return False
+
+
+def _count(module: Module, run: Run, monitor: Monitor | None, chunk: _Chunk) -> None:
     chunk.steps += run.steps
     chunk.ignored += run.ignored
     names = {class_: name for name, class_ in module.OUTPUTS.items()}
@@ -396,13 +443,32 @@ def _run_seed(
     chunk.timeouts.update(run.timeouts)
     if monitor is not None:
         chunk.coverage.add(monitor.coverage)
-    violation = _violation(run, monitor)
-    if violation is not None:
-        chunk.found.append(Found(seed, violation))
-        return True
-    if record:
-        chunk.lines[seed] = lines(module, run)
-    return False
+
+
+def stable_runs(
+    plan: Plan,
+    module: Module,
+    seed: int,
+    monitor: Monitor | None,
+    faulty: Schedule,
+    claims: list[str],
+) -> Iterator[StableRun]:
+    """Yield a run with a stable phase for each claim, up to the first with a violation."""
+    for claim in claims:
+        assert monitor is not None
+        phase = stabilized(module, monitor, faulty, claim, seed, plan.steps, plan.faults)
+        yield phase
+        if stable_violation(phase) is not None:
+            return
+
+
+def stable_violation(run: StableRun) -> Violation | None:
+    """Return the violation of a run with a stable phase, of either kind."""
+    if run.stuck:
+        return violation_of(run)
+    failed = run.result.failed
+    asserts = None if failed is None else asserted(failed, len(run.result.records))
+    return next(iter(run.monitor.violations), asserts)
 
 
 def _violation(run: Run, monitor: Monitor | None) -> Violation | None:
@@ -418,11 +484,15 @@ def _violation(run: Run, monitor: Monitor | None) -> Violation | None:
 
 @dataclass(frozen=True, slots=True)
 class Reproduced:
-    """A violation found again: the schedule that leads to it, as it was and shrunk."""
+    """A violation found again: the schedule that leads to it, as it was and shrunk.
+
+    Of a stuck run, `stable` are the steps that follow the shrunk schedule.
+    """
 
     violation: Violation
     schedule: Schedule
     shrunk: Shrunk
+    stable: tuple[Entry, ...] = ()
 
 
 def asserted(failed: FailedAssertion, step: int) -> Violation:
@@ -472,7 +542,8 @@ class Failure:
 def reproduce(plan: Plan, seed: int, *, max_replays: int = 2000) -> Reproduced | None:
     """Run a seed of a plan again, recorded, and shrink the schedule of its first violation.
 
-    The shrunk schedule ends with the step that violates the model, or in which an `assert` fails.
+    The shrunk schedule ends with the step that violates the model, or in which an `assert` fails;
+    that of a stuck run ends where the network becomes stable.
     Returns None if there is no such step: if the module raises another error, or two runs of the
     seed differ.
     """
@@ -480,17 +551,24 @@ def reproduce(plan: Plan, seed: int, *, max_replays: int = 2000) -> Reproduced |
     monitor = None if plan.model is None else Monitor(plan.model, invariants=plan.invariants)
     try:
         run = simulate_seed(plan, module, seed, monitor, record=True)
+        violation, schedule = _violation(run, monitor), run.schedule
+        claims = [] if violation else plan.liveness(module)
+        for phase in stable_runs(plan, module, seed, monitor, run.schedule, claims):
+            violation, schedule = stable_violation(phase), phase.schedule
     except CheckingError:
         raise
     except Exception:  # the module's own; there is no step that could be replayed
         return None
-    violation = _violation(run, monitor)
     if violation is None:
         return None
+    if plan.model is not None and schedule.stable is not None:
+        conformance = Monitor(plan.model, check="end", invariants=False)
+        shrunk, stuck = shrunk_stall(module, conformance, schedule, max_replays)
+        return Reproduced(explained(stuck), schedule, shrunk, steps_of(stuck.records))
     attempt = attempt_for(
         module, plan.model, violation.kind, violation.name, invariants=plan.invariants
     )
-    shrunk = shrink(run.schedule, attempt, max_replays=max_replays)
+    shrunk = shrink(schedule, attempt, max_replays=max_replays)
     shrunk = shrink_collections(Types(module), shrunk, attempt, max_replays)
     shrunk = shrink_integers(Types(module), shrunk, attempt, max_replays)
-    return Reproduced(violation, run.schedule, shrink_clocks(shrunk, attempt))
+    return Reproduced(violation, schedule, shrink_clocks(shrunk, attempt))

@@ -21,6 +21,7 @@ from accordant.report.ci.verify import of_diagnostics, steps_of, violated
 from accordant.report.text.explore import ENDINGS, VACUOUS, complete
 from accordant.report.text.logs import log_lines
 from accordant.report.text.plurals import plural
+from accordant.report.text.simulate import outcomes
 from accordant.report.text.trace import HEADLINES
 
 _RESULTS: Final[Mapping[str, Result]] = {
@@ -78,7 +79,8 @@ def of_simulation(run: Simulation | Replay | ModelBasedTest) -> Iterator[Outcome
     claims = [c for c in run.claims if not run.safety_only or c.kind != "invariant"]
     violation: Violation | None
     if isinstance(run, Replay):
-        violation, seed, unchecked = next(iter(run.violations), None), None, {}
+        violation, seed = next(iter(run.violations), None), None
+        unchecked = {c.name: "its stable phase is undecided" for c in run.liveness if c.undecided}
     else:
         violation, unchecked = run.violation, run.unchecked
         seed = None if run.violation is None else run.violation.seed
@@ -90,9 +92,9 @@ def of_simulation(run: Simulation | Replay | ModelBasedTest) -> Iterator[Outcome
             "\n".join((violation.detail, "", *lines)),
             (Located(x, None) for x in lines),
         )
-        failure = Outcome(
-            run.file, "conformance", name, "failed", message, None, details, (*steps,)
-        )
+        stuck = [claim.place for claim in run.liveness if claim.name == name]
+        rule, place = ("eventually", stuck[0]) if stuck else ("conformance", None)
+        failure = Outcome(run.file, rule, name, "failed", message, place, details, (*steps,))
         yield from _stopped(claims, failure)
         return
     checked, why = run.status == "no violation" or bool(unchecked), "no node took a step"
@@ -105,6 +107,10 @@ def of_simulation(run: Simulation | Replay | ModelBasedTest) -> Iterator[Outcome
         return "passed", "not violated in any step that was simulated"
 
     yield from _undisturbed(run.file, claims, judge)
+    for one in run.liveness:
+        verdict, text = judge(one.name)
+        text = outcomes(one) if verdict == "passed" else text
+        yield Outcome(run.file, "eventually", one.name, verdict, text, one.place)
     message = "no violation" if checked else f"nothing checked: {why}"
     if reasons := "; ".join(f"{name}: {reason}" for name, reason in unchecked.items()):
         message = f"not everything was checked: {reasons}"

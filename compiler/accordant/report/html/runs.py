@@ -6,12 +6,13 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from accordant.document import common
-from accordant.document.runs import Exploration, Instance, Replay, Simulation, TraceCheck
+from accordant.document.runs import Exploration, Instance, Replay, Run, Simulation, TraceCheck
 from accordant.report.html.document import Claim, Execution, Lines, Part, Tone, tone_of
 from accordant.report.html.executions import execution, handlers_of, lines_of, sentence
+from accordant.report.html.recovery import recovery_plots
 from accordant.report.text.explore import complete, conclusion
 from accordant.report.text.plurals import plural
-from accordant.report.text.simulate import tally
+from accordant.report.text.simulate import outcomes, recovery, tally
 
 _KINDS: Final = {"safety": "Safety", "invariant": "Invariants"}
 
@@ -23,7 +24,11 @@ def claim_lines(claims: list[common.Claim], name: str) -> Lines | None:
 
 def titled(kind: str, name: str) -> str:
     """Return a violation in a few words."""
-    return f"{name} is violated" if kind in ("property", "assertion") else f"{kind}: {name}"
+    return (
+        f"{name} is violated"
+        if kind in ("property", "assertion", "liveness")
+        else f"{kind}: {name}"
+    )
 
 
 def ending_of(kind: str, name: str, detail: str) -> str:
@@ -122,8 +127,28 @@ def simulation_part(run: Simulation, shown: Execution | None) -> Part:
             f"Faults: {tally(run.faults)}.",
             *(f"Not checked: {name}: {why}." for name, why in run.unchecked.items()),
         ),
-        claims=(*_properties(run.claims, violated, run.unchecked), *_handlers(run)),
+        claims=(
+            *_properties(run.claims, violated, run.unchecked),
+            *_liveness(run, violated, run.unchecked),
+            *_handlers(run),
+        ),
+        pictures=tuple(recovery_plots(run.liveness)),
     )
+
+
+def _liveness(run: Run, violated: Mapping[str, str], unsure: Collection[str]) -> Iterator[Claim]:
+    for one in run.liveness:
+        stuck, open_ = one.name in violated, one.name in unsure or one.undecided
+        remarks = (violated[one.name],) if stuck else (outcomes(one), *recovery(one))
+        yield Claim(
+            group="Liveness",
+            name=one.name,
+            tone="bad" if stuck else "open" if open_ else "plain",
+            verdict="violated" if stuck else "unknown" if open_ else "not violated",
+            remarks=tuple(map(sentence, remarks)),
+            lines=lines_of(one.place),
+            execution=0 if stuck else None,
+        )
 
 
 def _handlers(run: Simulation) -> Iterator[Claim]:
@@ -144,7 +169,7 @@ def replay_part(run: Replay) -> Part:
     """Return the part on a replayed schedule."""
     violated = {violation.name: violation.detail for violation in run.violations}
     summary = "; ".join(violated.values()) or f"{plural(run.steps, 'step')} replayed"
-    claims = tuple(_properties(run.claims, violated))
+    claims = (*_properties(run.claims, violated), *_liveness(run, violated, ()))
     return Part(run.protocol, tone_of(run.status), run.status, summary, claims=claims)
 
 

@@ -6,7 +6,14 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from accordant.document.runs import Listing, ModelBasedTest, Replay, Simulation
+from accordant.document.runs import (
+    Distribution,
+    Listing,
+    Liveness,
+    ModelBasedTest,
+    Replay,
+    Simulation,
+)
 from accordant.report.text.plurals import plural
 
 _CHECKED: Final = {
@@ -14,6 +21,7 @@ _CHECKED: Final = {
     "end": "every step checked against the model, properties evaluated at the end",
     "off": "nothing (--check off)",
 }
+_UNDECIDED: Final = "unknown: the stable phase is undecided; raise its `steps` in the schedule"
 
 
 def tally(counts: Mapping[str, int]) -> str:
@@ -35,6 +43,7 @@ def simulation_lines(run: Simulation) -> Iterator[str]:
     yield f"  repeated  {plural(run.repeated, 'seed')} run twice and compared"
     yield f"  outputs   {tally(run.outputs)} (in {plural(run.seeds_with_output, 'seed')})"
     yield f"  faults    {tally(run.faults)}"
+    yield from _liveness(run)
     for one in run.delayed:
         times = "once" if one.times == 1 else f"{one.times:,} times"
         why = f"to satisfy the assumption in line {one.line}: {one.text}"
@@ -58,6 +67,32 @@ def simulation_lines(run: Simulation) -> Iterator[str]:
         yield f"to replay: {run.replay}"
 
 
+def outcomes(claim: Liveness) -> str:
+    """Return what came of the stable phases of a claim."""
+    stuck = f", {claim.stuck:,} stuck" * bool(claim.stuck)
+    return (
+        f"{plural(claim.runs, 'stable phase')}, the premise held in {claim.premise_held:,}: "
+        f"{claim.recovered:,} recovered{stuck}, {claim.undecided:,} undecided"
+    )
+
+
+def recovery(claim: Liveness) -> Iterator[str]:
+    """Yield the percentiles of the time and of the messages that recovery took."""
+    figures: list[tuple[str, Distribution | None]]
+    figures = [("simulated ms", claim.milliseconds), ("messages", claim.messages)]
+    for unit, d in figures:
+        if d is not None:
+            yield f"recovery in {unit}: p50 {d.p50:,}, p90 {d.p90:,}, p99 {d.p99:,}, max {d.max:,}"
+
+
+def _liveness(run: Simulation | Replay | ModelBasedTest) -> Iterator[str]:
+    for claim in run.liveness:
+        yield f"  liveness  {claim.name}: {outcomes(claim)}"
+        yield from (f"            {line}" for line in recovery(claim))
+    if run.liveness and run.status == "no violation":
+        yield "            a stable network hides livelocks in which timers always fire together"
+
+
 def _unchecked(run: Simulation | ModelBasedTest) -> Iterator[str]:
     yield from (f"  unchecked {name}: {why}" for name, why in run.unchecked.items())
     if run.unchecked:
@@ -68,6 +103,10 @@ def _numbered(listing: Listing | None) -> Iterator[str]:
     if listing is not None:
         yield from (f"       {line}" for line in listing.start)
         yield from (f"  {number:3}. {line}" for number, line in enumerate(listing.steps, 1))
+    if listing is not None and listing.stable is not None:
+        yield f"       the network becomes stable{'; the first steps:' * bool(listing.stable)}"
+        numbered = enumerate(listing.stable, len(listing.steps) + 1)
+        yield from (f"  {number:3}. {line}" for number, line in numbered)
 
 
 def replay_lines(run: Replay) -> Iterator[str]:
@@ -75,9 +114,12 @@ def replay_lines(run: Replay) -> Iterator[str]:
     yield f"{run.protocol}: {plural(run.steps, 'step')} replayed"
     yield from _numbered(run.listing)
     yield from (f"  {o.node} output {json.dumps(o.output)} in step {o.step}" for o in run.outputs)
+    yield from _liveness(run)
     yield from (f"violation: {violation}" for violation in run.violations)
     if run.status == "nothing checked":
         yield "nothing checked: the code ignored every step"
+    elif run.status == "unknown":
+        yield _UNDECIDED
     elif not run.violations:
         yield "no violation"
 
@@ -88,6 +130,7 @@ def play_lines(run: ModelBasedTest) -> Iterator[str]:
     yield f"{run.protocol}: {runs}, {steps}, {run.seconds:.1f} s"
     yield from (f"  played    {name} by `{code}`" for name, code in run.played.items())
     yield from _sources(run) if run.replayed is None else _numbered(run.replayed)
+    yield from _liveness(run)
     if run.skipped:
         yield f"  skipped   {plural(run.skipped, 'step')} that this code does not make possible"
     if run.unchecked or run.violation is None:
@@ -113,6 +156,8 @@ def _without_failure(run: ModelBasedTest) -> Iterator[str]:
     timers = ", ".join(run.unobserved_timeouts)
     if run.status == "no violation":
         yield f"no violation{timers and f', but the timeout of {timers} was never observed'}"
+    elif any(claim.undecided for claim in run.liveness):
+        yield _UNDECIDED
     elif run.status == "unknown":
         yield (
             f"unknown: the code may never perform the timeout of {timers}; "

@@ -24,11 +24,17 @@ from accordant_runtime.step import (
 )
 
 from accordant.conformance import Violation
-from accordant.testing.campaign import Plan, asserted, simulate_seed
+from accordant.testing.campaign import Plan, asserted, simulate_seed, stable_violation
+from accordant.testing.liveness.runs import StableRun
+from accordant.testing.liveness.seeds import stabilized
+from accordant.testing.liveness.stalls import explained, shrunk_stall
 from accordant.testing.model_based.monitor import SEARCH, PlayedMonitor
 
 _REPLAYS: Final = 2000
 """The most replays for shrinking."""
+
+_STALLS: Final = 200
+"""The same for a stuck run, each of whose replays ends in a stable phase."""
 
 _SEARCH_WHILE_SHRINKING: Final = 500
 
@@ -38,7 +44,7 @@ class Played:
     """One run: the steps that were taken, with their answers, and its first violation.
 
     If `undecided`, the search for an explanation of the last step hit its limit. `timeouts` is as
-    in a `Run`, and empty for a schedule.
+    in a `Run`, and empty for a schedule. `stable` is the run, if it ended in a stable phase.
     """
 
     schedule: Schedule
@@ -46,6 +52,7 @@ class Played:
     undecided: bool = False
     skipped: int = 0
     timeouts: Mapping[str, int] = field(default_factory=dict)
+    stable: StableRun | None = None
 
 
 def play_seed(monitor: PlayedMonitor, plan: Plan, seed: int) -> Played:
@@ -55,9 +62,31 @@ def play_seed(monitor: PlayedMonitor, plan: Plan, seed: int) -> Played:
     return replace(_played(monitor, run.schedule, run.failed), timeouts=run.timeouts)
 
 
+def play_stable(
+    monitor: PlayedMonitor, plan: Plan, seed: int, faulty: Schedule, claim: str
+) -> Played:
+    """Continue a part of a seed's run with a stable phase."""
+    monitor.random, module = Random(0), monitor.cast.module
+    return _stable(
+        monitor, stabilized(module, monitor, faulty, claim, seed, plan.steps, plan.faults)
+    )
+
+
+def _stable(monitor: PlayedMonitor, run: StableRun) -> Played:
+    violation = stable_violation(run)
+    if violation is None or run.stuck:
+        skipped = len(run.result.skipped)
+        return Played(run.prefix, violation, skipped=skipped, stable=run)
+    return _played(monitor, run.schedule, run.result.failed)
+
+
 def play_schedule(monitor: PlayedMonitor, schedule: Schedule) -> Played:
     """Replay a schedule as far as the played nodes make its steps possible."""
     monitor.random = Random(0)
+    if schedule.stable is not None:
+        run = StableRun(monitor.cast.module, monitor, schedule).play(probe=True)
+        played = _stable(monitor, run)
+        return replace(played, violation=explained(run)) if run.stuck else played
     result = replay(monitor.cast.module, schedule, monitor, skip_impossible=True, adapt=True)
     taken = schedule.with_steps(steps_of(result.records))
     return replace(_played(monitor, taken, result.failed), skipped=len(result.skipped))
@@ -121,16 +150,19 @@ def shrunk(monitor: PlayedMonitor, failure: Played, advance: Callable[[], None])
     monitor.search = _SEARCH_WHILE_SHRINKING if failure.undecided else SEARCH
     monitor.cast.memos = {}
     try:
-        if attempt(schedule) is None:
+        if schedule.stable is not None:
+            schedule = shrunk_stall(monitor.cast.module, monitor, schedule, _STALLS)[0].schedule
+        elif attempt(schedule) is None:
             return None
-        last = schedule.steps[-1] if schedule.steps else None
-        for node in nodes(monitor.cast.module, schedule.cluster):  # a process less to start
-            if node != getattr(last, "node", None):
-                rest = tuple(s for s in schedule.steps if getattr(s, "node", None) != node)
-                if (steps := attempt(schedule.with_steps(rest))) is not None:
-                    schedule = schedule.with_steps(steps)
-        replays = _REPLAYS if not wanted.name.endswith(".hangs") else 12
-        schedule = shrink(schedule, attempt, max_replays=replays).schedule
+        else:
+            last = schedule.steps[-1] if schedule.steps else None
+            for node in nodes(monitor.cast.module, schedule.cluster):  # a process less to start
+                if node != getattr(last, "node", None):
+                    rest = tuple(s for s in schedule.steps if getattr(s, "node", None) != node)
+                    if (steps := attempt(schedule.with_steps(rest))) is not None:
+                        schedule = schedule.with_steps(steps)
+            replays = _REPLAYS if not wanted.name.endswith(".hangs") else 12
+            schedule = shrink(schedule, attempt, max_replays=replays).schedule
     finally:
         monitor.search, monitor.cast.memos = SEARCH, None
     return play_schedule(monitor, schedule)

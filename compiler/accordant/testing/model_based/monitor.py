@@ -139,6 +139,7 @@ class PlayedMonitor(Monitor):
         self._timer_check = TimerCheck(self._machine, self._timeouts)
         self._awaited_timeouts = Counter[str]()
         self._shown_timeouts: set[str] = set()
+        self.hidden_delay = 10 * max((timer.delay[1] for timer in model.timers), default=0)
 
     @property
     def unobserved(self) -> dict[str, int]:
@@ -423,9 +424,18 @@ class PlayedMonitor(Monitor):
         if (action is None or action.skips) and not _is_private(entry.step):
             self.coverage.ignored.update({event_of(a) for a, _ in self._candidates(entry.step)})
         entry.open = len(options) > 1 or bool(hidden)
+        if _is_private(entry.step):
+            self.unsure += any(self._is_silent_change(other) for other in options[1:])
         self._apply(entry, len(log) - 1, option, checked=True)
         for variable in hidden:  # later picks need values above it
             self._abstraction.element(variable.sort, option.arguments[variable])
+
+    def _is_silent_change(self, option: _Option) -> bool:
+        """Whether a step of the model changes the state, and sends and outputs nothing."""
+        if option.action is None or visible(option.due):
+            return False
+        changes = self._machine.changes(option.action, self._now, option.arguments)
+        return any(change.gained or change.lost or change.put for change in changes.values())
 
     def _apply(
         self, entry: _Entry, index: int, option: _Option, checked: bool
@@ -537,6 +547,7 @@ class PlayedMonitor(Monitor):
                 if log[index].number < other.number < log[index + 1].number:
                     other.begin, other.end = other.begin + shift, other.end + shift
         del self.violations[1:]
+        self.revisions += 1
         log.pop()
         self._commit(last, list(self._options(last)))
         return True
