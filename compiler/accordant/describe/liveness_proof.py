@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from accordant.describe.common import place
 from accordant.document import proofs as doc
 from accordant.model.system import Eventuality, Model
-from accordant.model.term import Apply
+from accordant.model.term import Apply, symbols_of
 from accordant.verdict import Counterexample, LivenessProof, Refuted
 
 _CLAIMS = {
@@ -60,10 +60,12 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
     problem, state = reduced(model, claim), found.before
     painter = Painter(problem, state)
     name, picture = painter.naming, painter.picture(state)
+    claimed = {f"the {variable.name}" for variable in claim.variables}
+    used = symbols_of(found.step.action.guard) if found.step else frozenset()
     yield "where"
     yield from (f"  {line}" for line in painter.elements(state))
     for symbol in problem.symbols[len(model.symbols) :]:
-        if not symbol.mutable:
+        if not symbol.mutable and (symbol in used or symbol.name in claimed):
             value = evaluate(Apply(symbol, ()), state, {})
             yield f"  {symbol.name.removeprefix('the ')} = {name(symbol.result, value)}"
     yield "state"

@@ -406,7 +406,7 @@ def _set_types(protocol: checked.Protocol) -> tuple[types.SetType, ...]:
                 typed = [part.type for part in parts]
             case checked.Output(fields=parts):
                 typed = [part.type for part in parts]
-            case checked.Quantified(bindings=bindings):
+            case checked.Quantified(bindings=bindings) | checked.ProofStep(bindings=bindings):
                 typed = [binding.type for binding in bindings]
             case _:
                 continue

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from accordant.model.system import Model, Property
 
@@ -19,6 +19,11 @@ def names_of(model: Model) -> tuple[str, ...]:
         *(action.name for action in model.actions),
         *(assertion.name for action in model.actions for assertion in action.assertions),
     )
+
+
+def selects_all(model: Model, only: Collection[str]) -> bool:
+    """Whether a selection needs all safety claims: it is empty, or has a liveness proof."""
+    return not only or any(one.proof and one.name in only for one in model.eventualities)
 
 
 def has_claims(model: Model) -> bool:

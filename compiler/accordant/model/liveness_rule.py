@@ -283,13 +283,24 @@ class _Proof:
         fairness, orders = self._fairness, self._model.orders.values()
         left = [variable for variable in variables if not fairness.is_finite(variable.sort)]
 
+        def is_recorded(variable: Var, part: Term) -> bool:
+            match part:
+                case Apply(symbol=s, arguments=row):
+                    return (s.is_history or s in fairness.symbols) and variable in row
+                case Quantified(kind="exists", variables=own, body=body):
+                    return variable not in own and is_recorded(variable, body)
+                case And(operands=operands) | Or(operands=operands):
+                    join = any if isinstance(part, And) else all
+                    return join(is_recorded(variable, one) for one in operands)
+                case _:
+                    return False
+
         def is_bounded(variable: Var) -> bool:
             sides = set[str]()
             for part in parts:
                 match part:
-                    case Apply(symbol=s, arguments=row) if s.is_history or s in fairness.symbols:
-                        sides |= {"low", "high"} if variable in row else set()
-                        continue
+                    case _ if is_recorded(variable, part):
+                        return True
                     case Equal(left=low, right=high) if variable in (low, high):
                         pairs = [(low, high), (high, low)]
                     case AtMost(left=low, right=high) | Not(operand=AtMost(left=high, right=low)):

@@ -22,7 +22,7 @@ from msgspec import structs
 
 from accordant.deadline import Deadline, time_left
 from accordant.finite.integers import has_computed_values, has_integers
-from accordant.model.claims import assertions_of, has_claims
+from accordant.model.claims import assertions_of, has_claims, selects_all
 from accordant.model.claims import names_of as names_of
 from accordant.model.system import Eventuality, Model, Property
 from accordant.model.term import subterms
@@ -332,8 +332,7 @@ class _Verification:
 
     def _covered(self, depends: Mapping[str, Set[str]]) -> set[str] | None:
         """Return the names of what was selected and of all that it depends on; None: everything."""
-        proofs = (claim.name for claim in self.model.eventualities if claim.proof)
-        if not self.options.only or {*proofs} & {*self.options.only}:
+        if selects_all(self.model, self.options.only):
             return None
         actions = {action.name for action in self.model.actions}
         return closure(set(self.options.only) - actions, depends)

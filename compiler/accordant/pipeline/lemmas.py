@@ -26,6 +26,7 @@ from accordant.finite.successors import apply
 from accordant.frontend import Compiled, compile_source
 from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.inference.printing.spec_names import spec_words
+from accordant.model.claims import selects_all
 from accordant.model.history import invariant_name
 from accordant.model.system import Model
 from accordant.modelcheck.background import Beside
@@ -215,7 +216,8 @@ def _verify_with_found(
     announce: Callable[[str], None],
 ) -> Report:
     wanted = sum(p.kind == "safety" for p in one.model.properties)
-    if options.only or not (wanted or any(action.assertions for action in one.model.actions)):
+    claimed = wanted or any(action.assertions for action in one.model.actions)
+    if not (claimed and selects_all(one.model, options.only)):
         return verify(one.model, options, progress, on_verdict)
     known = remembered(one, options.cache) if seconds >= _LEAST else ()
     if known:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, time_left
 from accordant.finite.integers import has_computed_values
 from accordant.model.fairness import row_of
 from accordant.model.liveness_rule import reduced
@@ -51,12 +51,15 @@ def prove(
             if found is None:
                 (answer,) = solve(dataclasses.replace(work, tasks=(answer.task,)), "long")
             if not isinstance(answer.outcome, Proved):
+                if found is None and time_left() < 1:
+                    return LivenessProof(reason="the time limit was reached")
                 verdict = found or Unknown(answer.outcome.reason)
                 return LivenessProof(failed=ObligationResult(answer.obligation, verdict, 0.0))
         result = ObligationResult(answer.obligation, answer.outcome, answer.seconds)
         results.append(replace(result, uses=answer.depends_on))
     if not all(_occurs(model, claim, case, deadline) for case in _cases(claim)):
-        return LivenessProof(reason="no execution was found in which the goal is still to come")
+        late = " in time" * (deadline.remaining <= 0)
+        return LivenessProof(reason=f"no execution was found{late} in which the goal is still due")
     used = frozenset[str]().union(*(result.uses for result in results))
     return LivenessProof(tuple(results), tuple(dict.fromkeys(assumptions(problem, used))))
 

@@ -14,6 +14,7 @@ from accordant.cache import Cache, default_directory
 from accordant.deadline import OutOfTime, budget, limited
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
+from accordant.model.claims import selects_all
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, processes
 from accordant.pipeline.claims import VerifyOptions, names_of
@@ -53,7 +54,8 @@ def prove(
         late = report.status == "unknown" and deadline.remaining <= 0
         if late and all(finding.kind != "out_of_time" for finding in report.findings):
             report = out_of_time(report, "raise it with --timeout")
-        if options.only and settings.infer and report.status == "not inductive":
+        partial_ = not selects_all(one.model, options.only)
+        if partial_ and settings.infer and report.status == "not inductive":
             note = "Invariants are not inferred with --only; verify the whole spec to infer them."
             report = replace(report, inferred=replace(report.inferred, notes=(note,)))
         return _with_more(report, settings, partial(call.advance, 0, 1))

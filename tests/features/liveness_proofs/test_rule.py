@@ -86,6 +86,15 @@ TRUE = {
     "stable": STABLE,
     "for good": FOR_GOOD,
     "counter": COUNT,
+    "a set is chosen": COUNT + "        choose some_nodes: set Node where true\n",
+    "a set of messages shrinks": edited(
+        NUMBERED,
+        *("joins", "joins when stable"),
+        *(
+            "never armed(c.retry)",
+            "never armed(c.retry)\n        shrinks t: Try where sent Hello(t)",
+        ),
+    ),
     "reliable": RELAY,
     "new messages on a stable network": edited(NUMBERED, "joins", "joins when stable"),
     "restart if idle": edited(
@@ -187,6 +196,13 @@ def test_a_claim_that_cannot_fail_is_not_proved(tmp_path):
     found = claim(tmp_path, edited(HANDSHAKE, "true leads", "c.joined leads"))
     assert found["status"] == "unknown"
     assert "no execution" in found["proof"]["failure"]
+
+
+def test_selecting_a_proof_infers_the_invariants_that_the_spec_needs(tmp_path):
+    safety = "safety asked: forall c: Client: c.joined implies sent Hello from c\n"
+    (path := tmp_path / "spec.accord").write_text(HANDSHAKE + safety)
+    result = accordant.verify(path, only="joins", jobs=1)
+    assert (result.status, result.claim("joins").status) == ("proved", "proved")
 
 
 def test_a_proof_uses_no_unproved_invariant(tmp_path):
