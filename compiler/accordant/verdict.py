@@ -319,6 +319,11 @@ class EventualityResult(Struct, frozen=True):
         """The verdict in a word: `proved` for any size, or `holds` in some instances."""
         return "proved" if self.proof and self.proof.obligations else _seen(self.verdict)
 
+    @property
+    def is_open(self) -> bool:
+        """Whether it is undecided, or holds in instances but its written proof fails."""
+        return self.status == "unknown" or (self.status == "holds" and self.proof is not None)
+
 
 class LinearizabilityResult(Struct, frozen=True):
     """The verdict on a `linearizable`: that of model checking, or None if its marks prove it.
@@ -527,7 +532,7 @@ class Report(Struct, frozen=True):
         names = (
             *(r.claim.name for r in self.linearizabilities if r.status == "unknown"),
             *(r.possibility.name for r in self.possibilities if r.status == "unknown"),
-            *(r.eventuality.name for r in self.eventualities if r.status == "unknown"),
+            *(r.eventuality.name for r in self.eventualities if r.is_open),
             *(r.scenario.name for r in self.scenarios if r.status == "unknown"),
         )
         rest = structs.replace(
@@ -572,6 +577,7 @@ class Report(Struct, frozen=True):
             return "not inductive"
         if (
             "unknown" in statuses
+            or any(result.is_open for result in self.eventualities)
             or any(finding.undecided for finding in self.findings)
             or any(isinstance(verdict, Unknown) for verdict in facts)
             or any(isinstance(verdict, Unknown) for verdict in results)

@@ -16,7 +16,7 @@ _CLAIMS = {
     "choose": ("may have no such values", ""),
     "always": ("does not follow from the steps before it", "is broken by {}"),
     "shrinks": ("", "gains an element in {}"),
-    "never": ("", "does not exclude {}, which ends its formula or takes or restarts its event"),
+    "never": ("", "can become false in {}; if that happens finitely often, add a `shrinks`"),
 }
 """For each kind of step: what a failure in one state means, and what one in an action does."""
 
@@ -25,15 +25,21 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
     """Return how many obligations are proved, or why the proof does not count."""
     if proof.failed is None:
         return doc.LivenessProof(len(proof.obligations), proof.reason or None, None, None)
-    from accordant.model.liveness_rule import step_name
+    from accordant.model.liveness_rule import EVENT, step_name
 
     obligation, verdict = proof.failed.obligation, proof.failed.verdict
     steps = {step_name(claim, number): one for number, one in enumerate(claim.proof, 1)}
     step, action = steps.get(obligation.name), obligation.action
-    handler = f"{action.role}.{action.handler}" if action and action.role else ""
+    handler = f"{action.role}.{action.handler.split()[0]}" if action and action.role else ""
     if step is not None:
         subject = f"`{step.kind}` in line {step.span.line}"
         words = _CLAIMS[step.kind][bool(handler)].format(handler)
+        if action and action.name.endswith(f"{EVENT})"):
+            words = f"has an event that {handler} restarts, or takes without a contradiction"
+            if not claim.stable:
+                words += (
+                    "; a lossy message is pending only with the values of the claim's variables"
+                )
     elif handler:
         subject, words = "the premise", f"is broken by {handler}; say what lasts, with `meanwhile`"
     else:

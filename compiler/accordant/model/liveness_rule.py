@@ -74,6 +74,9 @@ from accordant.model.term import (
     symbols_of,
 )
 
+EVENT = ", event"
+"""Marks the actions that show of a `never` that its event is neither taken nor postponed."""
+
 
 def reduced(model: Model, claim: Eventuality) -> Model:
     """Return the safety problem of a claim's proof. Raises `SpecError` if a step has a wrong form.
@@ -202,10 +205,14 @@ class _Proof:
             formula = conjunction((*parts, fairness.awaited(event)))
             for step in fairness.tail:
                 same = (equal(step.after(column), column) for column in event.arguments)
-                stays = step.after(formula), *same, negation(step.takes_or_postpones(event))
-                if (goal := conjunction(stays)) != formula:
-                    goal = forall(row, implication(formula, goal))
-                    self._in_step(name, step, goal, f", case {number}" * (len(cases) > 1))
+                goals = {
+                    EVENT: negation(step.takes_or_postpones(event)),
+                    "": conjunction((step.after(formula), *same)),
+                }
+                for label, goal in goals.items():
+                    if goal not in (TRUE, formula):
+                        label = f", case {number}" * (len(cases) > 1) + label
+                        self._in_step(name, step, forall(row, implication(formula, goal)), label)
             found.append(forall(row, negation(formula)))
         self._holds += found
         self._kept += found

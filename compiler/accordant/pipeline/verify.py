@@ -26,7 +26,7 @@ from accordant.pipeline.proof import prove
 from accordant.pipeline.saved_executions import save_executions
 from accordant.pipeline.sizes import sized_for
 from accordant.pipeline.upgrade_plan import Plan, plan_of
-from accordant.verdict import NotReached, Reachable, Refuted, Report, Result, Unknown, report_so_far
+from accordant.verdict import NotReached, Reachable, Report, Result, Unknown, report_so_far
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
@@ -159,15 +159,13 @@ def _is_settled(report: Report) -> bool:
         return False  # with more time it may be shown to be unreachable
     if any(isinstance(result.with_loss, Unknown) for result in report.possibilities):
         return False
-    proofs = (result.proof for result in report.eventualities if result.status == "holds")
-    if any(one and not (one.failed and isinstance(one.failed.verdict, Refuted)) for one in proofs):
-        return False
     return report.status == "proved" or (
         report.status == "refuted"
         and not any(finding.undecided for finding in report.findings)
         and all(result.status != "unknown" for result in report.properties)
         and all(result.status != "unknown" for result in report.linearizabilities)
-        and all(result.status != "unknown" for result in report.in_instances)
+        and all(result.status != "unknown" for result in report.possibilities)
+        and not any(result.is_open for result in report.eventualities)
         and all(result.status != "unknown" for result in report.scenarios)
         and not any(isinstance(result.execution, NotReached) for result in report.properties)
     )

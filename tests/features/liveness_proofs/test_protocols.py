@@ -71,8 +71,9 @@ def test_a_certificate_covers_the_proof(tmp_path):
 def test_a_failed_proof_leaves_the_finite_verdict_and_shows_a_state(tmp_path):
     text = COMMIT.replace("        inductive p.status[t] = Prepared implies t in p.in_doubt\n", "")
     result = accordant.verify(written(tmp_path, text), size="Participant=1", jobs=1)
-    assert (result.exit_code, result.claim("ended").status) == (0, "holds")
+    assert (result.exit_code, result.claim("ended").status) == (3, "holds")
     assert "the proof of ended fails" in result.text
+    assert "<error" in result.junit()
     proof = result.data["eventualities"][0]["proof"]
     assert proof["failure"].startswith("`never` in line")
     assert "pending Do" in proof["counterexample"]

@@ -238,7 +238,7 @@ def _liveness(document: Verification, rule: str, one: ModelChecked) -> Outcome:
     else:
         message = f"{name} is not decided: {one.reason}"
         details = "" if one.next is None else f"next: {one.next}"
-    result = _RESULTS[one.status]
+    result = _RESULTS["unknown" if one.status == "holds" and one.proof else one.status]
     return Outcome(document.file, rule, name, result, message, one.place, details, steps)
 
 

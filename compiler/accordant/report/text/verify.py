@@ -311,9 +311,8 @@ def _conclusion(document: Verification) -> str:
         subject = "properties hold" if held[1:] else "property holds"
         other = "other " * (held != liveness)
         text += f"; the {other}liveness {subject} in the checked instances"
-    if status in _PASSING:
-        failed = (one.name for one in held if one.proof is not None)
-        text += "".join(f"; the proof of {name} fails" for name in failed)
+    failed = (one.name for one in held if one.proof is not None and one.status != "refuted")
+    text += "".join(f"; the proof of {name} fails" for name in failed)
     text += gaps(liveness)
     checked = [one for one in document.linearizabilities if one.status == "holds"]
     if checked and status in _PASSING:
