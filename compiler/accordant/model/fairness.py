@@ -304,9 +304,8 @@ class Fairness:
         for timer in self._model.timers:
             fields = tuple(_inputs(n, shape, False) for n, shape in enumerate(timer.fields))
             yield _idle(timer.role, f"skip_timeout_{timer.name}", TimedOut(timer.name, fields))
-        for message, sender, role in {
-            (m, *s.arguments[:2]): 0 for s, (m, _) in self._messages.items()
-        }:
+        channels = ((m, s.arguments[0], s.arguments[1]) for s, (m, _) in self._messages.items())
+        for message, sender, role in dict.fromkeys(channels):
             fields = tuple(_inputs(n, f.shape, f.optional) for n, f in enumerate(message.fields))
             trigger = Received(message.name, Var("the sender", sender), fields)
             yield _idle(role, f"skip_{message.name} from {sender}", trigger)

@@ -143,7 +143,7 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
                 *(seen(instance, "state") for instance in goal.instances),
                 *map(skipped, goal.skipped),
                 *goal.assumes,
-                *_given(goal.proof and goal.proof.failure and f"proof: {goal.proof.failure}"),
+                *(f"proof: {text}" for text in _given(goal.proof.failure if goal.proof else None)),
                 *([f"warning: {goal.warning.text}"] if goal.warning else []),
                 *_given(goal.reason, goal.next and f"next: {goal.next}"),
             ),
