@@ -153,19 +153,31 @@ class FactResult(Struct, frozen=True):
     span: Span | None
 
 
+class Faster(Struct, frozen=True):
+    """A stall would vanish if `timer` had the `shorter` delays, well below those of `rival`."""
+
+    timer: str
+    delay: tuple[int, int]
+    rival: str
+    rival_delay: tuple[int, int]
+    shorter: tuple[int, int]
+
+
 class Endless(Struct, frozen=True):
     """How an execution goes on for ever without what an `eventually` says.
 
     `since`: the place of the state from which that is due. `again`: that of the state from which on
     the steps happen again and again; if it is the last one, nothing more has to happen. `values`:
     those of the property's variables, by name. `raised`: the ordered types whose values are greater
-    in each repetition, if it is a livelock.
+    in each repetition, if it is a livelock. `stable`: whether the network is stable from `again`.
     """
 
     since: int
     again: int
     values: tuple[tuple[str, Value], ...] = ()
     raised: tuple[str, ...] = ()
+    stable: bool = False
+    faster: Faster | None = None
 
 
 class Reachable(Struct, frozen=True):

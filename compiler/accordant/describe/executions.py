@@ -13,6 +13,7 @@ from typing import TypeAlias, assert_never, cast
 
 from accordant.describe.clocks import milliseconds
 from accordant.describe.histories import history_lines
+from accordant.describe.links import duplicated
 from accordant.describe.states import Painter, added, call, changes
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import has_integers
@@ -70,8 +71,12 @@ class StepText:
         return text
 
 
-def describe_steps(model: Model, trace: Trace) -> list[StepText]:
-    """Return the steps of an execution in words, with repeated deliveries marked."""
+def describe_steps(model: Model, trace: Trace, again: bool = False) -> list[StepText]:
+    """Return the steps of an execution in words, with repeated deliveries marked.
+
+    With `again`, only those are marked that no further send explains.
+    """
+    copies = duplicated(model, trace) if again else range(len(trace.steps) + 1)
     painter = Painter(model, trace.states[0], trace.named)
     first: dict[tuple[str, str, str], int] = {}
     texts = []
@@ -84,7 +89,7 @@ def describe_steps(model: Model, trace: Trace) -> list[StepText]:
         if isinstance(trigger, Received) and trigger.message not in once:
             assert text.sender is not None
             delivery = text.node, text.what, text.sender
-            text = replace(text, duplicate_of=first.get(delivery))
+            text = replace(text, duplicate_of=first.get(delivery) if number in copies else None)
             first.setdefault(delivery, number)
         texts.append(text)
     return texts
@@ -137,7 +142,9 @@ def describe_step(painter: Painter, step: Step) -> StepText:
         case _:
             assert_never(trigger)
     choices = []
-    if action.skips and isinstance(trigger, Received | TimedOut):
+    if (action.skips or action.handler.startswith("ignore_")) and isinstance(
+        trigger, Received | TimedOut
+    ):
         choices.append("ignored")
     for choice in action.choices:
         values = ", ".join(named(v) for v in choice.variables)
@@ -221,17 +228,19 @@ def integer_parameters(model: Model, state: Structure) -> tuple[tuple[str, int],
 # --- executions -----------------------------------------------------------------------------------
 
 
-def trace_text(model: Model, trace: Trace, again: bool = False) -> str:
+def trace_text(model: Model, trace: Trace, again: bool = False, stable: int | None = None) -> str:
     """Return an execution as numbered steps, each with what it wrote and sent.
 
-    `again`: whether that includes messages that were sent before.
+    `again`: whether that includes messages that were sent before. `stable`: after how many steps
+    the network is.
     """
     painter = Painter(model, trace.states[0], trace.named)
     where = _instance(painter, trace.states[0], trace.parameters)
     where += [f"{place} = {value} at first" for place, value in painter.clocks.items()]
     lines = ["where", *_indented(where), "steps"]
     width = len(str(len(trace.steps)))
-    texts = describe_steps(model, trace)
+    texts, marker = describe_steps(model, trace, again), ["  -- the network is stable from here on"]
+    lines += marker * (stable == 0)
     before = painter.picture(trace.states[0])
     for number, (step, state) in enumerate(zip(trace.steps, trace.states[1:], strict=True), 1):
         if again or _counts_events(model):
@@ -240,14 +249,15 @@ def trace_text(model: Model, trace: Trace, again: bool = False) -> str:
         lines.append(f"  {number:>{width}}. {texts[number - 1]}")
         effects = [str(change) for change in changes(before, after)] + added(before, after)
         lines += [" " * (width + 6) + effect for effect in effects]
+        lines += marker * (stable == number)
         before = after
     return "\n".join((*lines, *history_lines(model, trace)))
 
 
-def trace_diagram(model: Model, trace: Trace, width: int = 100) -> str:
+def trace_diagram(model: Model, trace: Trace, width: int = 100, again: bool = False) -> str:
     """Return an execution as a message-sequence diagram of at most `width` columns."""
     painter = Painter(model, trace.states[0], trace.named)
-    texts = describe_steps(model, trace)
+    texts = describe_steps(model, trace, again)
     events = []
     for text, step in zip(texts, trace.steps, strict=True):
         what = text.what.removeprefix("on ")
@@ -283,14 +293,14 @@ def _unsent(model: Model, state: Structure, step: Step) -> Structure:
     return replace(state, relations={**state.relations, **others})
 
 
-def trace_data(model: Model, trace: Trace, again: bool = False) -> Data:
+def trace_data(model: Model, trace: Trace, again: bool = False, stable: int | None = None) -> Data:
     """Return an execution as JSON-ready data: elements, and steps with their changes.
 
-    `again`: see `trace_text`.
+    `again` and `stable`: see `trace_text`.
     """
     painter = Painter(model, trace.states[0], trace.named)
     steps: list[Data] = []
-    texts = describe_steps(model, trace)
+    texts = describe_steps(model, trace, again)
     for index, step in enumerate(trace.steps):
         data = _step(painter, step, texts[index].duplicate_of)
         if model.clocks is not None:
@@ -307,7 +317,9 @@ def trace_data(model: Model, trace: Trace, again: bool = False) -> Data:
         "initial": _initial(painter, trace.states),
         "steps": steps,
         "final": _state(painter, trace.states[-1]),
-        "text": f"{trace_text(model, trace, again)}\n\n{trace_diagram(model, trace)}",
+        "text": "\n\n".join(
+            (trace_text(model, trace, again, stable), trace_diagram(model, trace, again=again))
+        ),
     }
 
 

@@ -54,6 +54,33 @@ def exclusions(model: Model, execution: Reachable) -> list[Exclusion]:
     return [one for one in found if one is not None]
 
 
+def duplicated(model: Model, trace: Trace) -> set[int]:
+    """Return the steps, from 1, that deliver a message more often than it was sent."""
+    return {one.step for one in _traffic(model, trace)[1]}
+
+
+def never_resent(model: Model, execution: Reachable) -> list[str]:
+    """Return the messages that a lasso loses before its cycle, which it needs and never sends."""
+    trace, endless = execution.trace, execution.endless
+    assert endless is not None
+    return [
+        send.message[0]
+        for link, sends in _traffic(model, trace)[0].items()
+        for send in sends
+        if send.delivered is None and _has_effect(model, trace, endless.again, link, send.message)
+        if not any(s.step > endless.again and s.message[0] == send.message[0] for s in sends)
+        if link[0] not in _stopped(trace)
+    ]
+
+
+def _stopped(trace: Trace) -> set[_Node]:
+    return {
+        (step.action.node.sort, step.arguments[step.action.node])
+        for step in trace.steps
+        if step.action.trigger == Crashed(stops=True)
+    }
+
+
 def _traffic(model: Model, trace: Trace) -> tuple[Mapping[_Link, list[_Send]], list[Exclusion]]:
     """Match each delivery with the oldest send that has none yet; without one it is a duplicate."""
     links, duplicates = defaultdict[_Link, list[_Send]](list), list[Exclusion]()
@@ -122,12 +149,7 @@ def _losses(
     """Yield the messages that a lasso loses between nodes that stay up."""
     trace, reliable = execution.trace, {link.message for link in model.links if link.reliable}
     idle = next(one.without for one in model.eventualities if one.name == execution.name)
-    stopped = {
-        (step.action.node.sort, step.arguments[step.action.node])
-        for step in trace.steps
-        if step.action.trigger == Crashed(stops=True)
-    }
-    endless = execution.endless
+    stopped, endless = _stopped(trace), execution.endless
     assert endless is not None
     # A livelock delivers these in a later repetition, if only to be ignored.
     raised = {

@@ -123,7 +123,9 @@ def execution(model: Model, found: object) -> Execution | None:
 def _execution(model: Model, found: Reachable) -> Execution:
     from accordant.describe.executions import trace_data  # a proof needs none of this
 
-    return convert(trace_data(model, found.trace, again=found.endless is not None), Execution)
+    endless = found.endless
+    stable = endless.again if endless is not None and endless.stable else None
+    return convert(trace_data(model, found.trace, endless is not None, stable), Execution)
 
 
 def excluded_by(model: Model, found: object) -> list[Exclusion]:
@@ -330,7 +332,7 @@ def _checked(
     verdict, lasso, warning = result.verdict, None, None
     shown, command = execution(model, verdict), None
     if shown is not None and isinstance(verdict, Reachable) and verdict.endless is not None:
-        lasso = _lasso(verdict.endless, len(shown.steps))
+        lasso = _lasso(model, verdict, verdict.endless)
         shown = structs.replace(shown, text=f"{shown.text}\n\n{lasso.text}")
     if isinstance(verdict, Unknown) and verdict.options:
         command = shlex.join(("accordant", "verify", path, "--only", claim.name, *verdict.options))
@@ -353,11 +355,16 @@ def _checked(
         next=command,
         assumes=list(_assumes(model, result)),
         warning=warning,
+        provisos=claim.provisos if isinstance(claim, Eventuality) else "",
     )
 
 
 def _assumes(model: Model, result: Result) -> Iterator[str]:
-    """Yield what a `possible` that holds takes for granted."""
+    """Yield what a `possible` or an `eventually` that holds takes for granted."""
+    if isinstance(result, EventualityResult) and result.status == "holds":
+        from accordant.describe.stalls import assumed
+
+        yield from assumed(model, result.eventuality)
     if not isinstance(result, PossibilityResult) or result.status != "holds":
         return
     granted = ["any request can be made"] * bool(model.requests)
@@ -373,7 +380,10 @@ def _assumes(model: Model, result: Result) -> Iterator[str]:
             yield f"not checked with lost messages: {reason}"
 
 
-def _lasso(endless: Endless, steps: int) -> doc.Lasso:
+def _lasso(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
+    from accordant.describe.stalls import why_stalled
+
+    steps = len(found.trace.steps)
     due = f"after step {endless.since}" if endless.since else "from the initial state"
     values: dict[str, Any] = dict(endless.values)
     what, first = "the premise holds", endless.again + 1
@@ -385,7 +395,12 @@ def _lasso(endless: Endless, steps: int) -> doc.Lasso:
     if first > steps:
         ending = "the execution can stop here without violating fairness"
     text = f"{what} {due}, and {ending}"
-    return doc.Lasso(endless.since, endless.again, values, list(endless.raised), text)
+    reason = why_stalled(model, found) if endless.stable else None
+    if reason is not None:
+        stable = f"after step {endless.again}" if endless.again else "from the start"
+        text = f"{what} {due}, the network is stable {stable}, and {ending}; {reason}"
+    marks = endless.since, endless.again
+    return doc.Lasso(*marks, values, list(endless.raised), text, endless.stable, reason)
 
 
 def _scenario(model: Model, result: ScenarioResult) -> doc.Scenario:

@@ -121,7 +121,8 @@ class Lasso(Record, frozen=True):
     """How an execution continues forever.
 
     The premise holds for `values` from state `since`, and the steps after state `again` repeat,
-    each time with greater values of the `raised` types.
+    each time with greater values of the `raised` types. If the network is `stable` from state
+    `again` on, `reason` says why nothing moves.
     """
 
     since: int
@@ -129,6 +130,8 @@ class Lasso(Record, frozen=True):
     values: dict[str, Any]
     raised: list[str]
     text: str
+    stable: bool
+    reason: str | None
 
 
 class LossWarning(Record, frozen=True):
@@ -142,7 +145,7 @@ class LossWarning(Record, frozen=True):
 class ModelChecked(Record, frozen=True):
     """The verdict on a `possible` or an `eventually`. `endless` is the same as `lasso`.
 
-    `next` is a command that may decide it.
+    `next` is a command that may decide it. `provisos`: the clauses after an `eventually`'s name.
     """
 
     name: str
@@ -160,6 +163,13 @@ class ModelChecked(Record, frozen=True):
     next: str | None
     assumes: list[str]
     warning: LossWarning | None
+    provisos: str
+
+    @property
+    def title(self) -> str:
+        """The name with its clauses."""
+        clauses = self.provisos or (self.without and f"without {', '.join(self.without)}")
+        return f"{self.name} {clauses}" if clauses else self.name
 
 
 class Operation(Record, frozen=True):

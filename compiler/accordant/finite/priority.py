@@ -70,7 +70,7 @@ def refused(actions: Sequence[Action], last: Action) -> Action:
     guard, choices = [last.guard], list(last.choices)
     for handler in actions:
         asked = [choice for choice in handler.choices if choice.kind == "ask"]
-        if not asked or (handler.role, _event(handler)) != (last.role, _event(last)):
+        if not asked or (handler.role, event_key(handler)) != (last.role, event_key(last)):
             continue
         own = {p: Var(f"{p.name} of {handler.name}", p.sort) for p in handler.parameters}
         own |= zip((handler.node, *event_inputs(handler)), event, strict=True)
@@ -104,12 +104,13 @@ def _earlier(model: Model, action: Action) -> tuple[Action, ...]:
         other
         for other in earlier
         if other.role == action.role
-        and _event(other) == _event(action)
+        and event_key(other) == event_key(action)
         and not any(choice.kind == "ask" for choice in other.choices)
     )
 
 
-def _event(action: Action) -> Hashable:
+def event_key(action: Action) -> Hashable:
+    """Return what the handlers of one role share if they are for the same kind of event."""
     match action.trigger:
         case Received(message=name, sender=sender):
             return "message", name, sender.sort

@@ -3,8 +3,12 @@
    States are numbered in breadth-first order and compared whole, not by fingerprint. The bits of a
    successor from LABELS on are labels (see the module `fairness`): three groups of EVENTS bits for
    the events that are enabled, taken and sent, then two of ROWS bits for the property's formulas.
-   Actions from STEPS on set labels only. The module `loops` has the same search for fair cycles in
-   Python, which builds the counterexample; tests compare the two. */
+   Actions from STEPS on set labels only. The module `fair_cycles` has the same search for fair
+   cycles in Python, which builds the counterexample; tests compare the two.
+
+   A state *covers* another that differs from it only by lacking some `monotone` bits. It has all
+   steps of the other, to states that again cover. So covered states get no edges and no labels,
+   and a state with such bits gets only the edge by which it is found. */
 
 #define WORDS(bits) ((bits) / 64 + 1)
 #define SW WORDS(LABELS)
@@ -19,8 +23,10 @@ typedef struct { List items; u32 *table; u64 slots; } Set;
 typedef struct { u32 from, to; u64 unsent[EW]; } Task;
 
 static struct {
-    Set states, kinds, marks;
+    Set states, kinds, marks, shapes;           /* shapes: states without their monotone bits */
     List ends, targets, by, parents, marked, tasks, scratch, reverse;
+    List heads, peers;                          /* by shape, a chain of the uncovered states */
+    int probing;                                /* whether only a covering successor is wanted */
     Mark mark;
     jmp_buf full;
     double deadline;
@@ -32,6 +38,8 @@ static Worker worker;
 #define EDGES(e, s) for (u32 e = FIRST_EDGE(s); e < AT(ends, s); e++)
 #define KIND(e) ((Kind *)G.kinds.items.data + AT(by, e))
 #define MARK(s) ((Mark *)G.marks.items.data + AT(marked, s))
+#define STATE(s) ((u64 *)G.states.items.data + (u64)(s) * SW)
+#define COVERED (~0u)                           /* in `peers`; a chain ends in 0, the initial state */
 #define HAS(words, i) ((words)[(i) / 64] >> (i) % 64 & 1)
 
 static void *checked(void *memory) {
@@ -94,7 +102,37 @@ void look_at_clock(Worker *w) {
     if (seconds() > G.deadline) longjmp(w->late, 1);
 }
 
+static int has_monotone(const u64 *s) {
+    for (u32 i = 0; i < SW; i++) if (s[i] & monotone[i]) return 1;
+    return 0;
+}
+
+static int covers(const u64 *a, const u64 *b) {
+    for (u32 i = 0; i < SW; i++) if ((a[i] ^ b[i]) & ~(a[i] & monotone[i])) return 0;
+    return 1;
+}
+
+/* The number of a state, which is added if it is new; COVERED if a known one covers it. */
+static u32 number_of(const u64 *state, u32 from) {
+    u32 *head = 0;
+    if (has_monotone(state)) {
+        u64 shape[SW];
+        for (u32 i = 0; i < SW; i++) shape[i] = state[i] & ~monotone[i];
+        u32 number = intern(&G.shapes, shape, sizeof shape);
+        if (number == G.heads.count) push(&G.heads, 0);
+        for (u32 *at = head = &AT(heads, number), s; (s = *at);)
+            if (covers(STATE(s), state)) return COVERED;
+            else if (covers(state, STATE(s))) *at = AT(peers, s), AT(peers, s) = COVERED;
+            else at = &AT(peers, s);
+    }
+    u32 to = intern(&G.states, state, SW * 8);
+    if (to < G.parents.count) return to;
+    push(&G.parents, from), push(&G.peers, head ? *head : 0);
+    return head ? *head = to : to;
+}
+
 void successor(Worker *w, u64 *t, u32 action) {
+    if (AT(peers, G.ends.count) == COVERED) return;
     add_bits(G.mark.can, t, LABELS, EVENTS);
     if (action >= STEPS) {
         add_bits(G.mark.before, t, LABELS + 3 * EVENTS, ROWS);
@@ -107,9 +145,10 @@ void successor(Worker *w, u64 *t, u32 action) {
     add_bits(kind.took, t, LABELS + EVENTS, EVENTS);
     add_bits(kind.sent, t, LABELS + 2 * EVENTS, EVENTS);
     add_bits(state, t, 0, LABELS);
-    u32 from = G.ends.count, to = same(state, w->s, SW) ? from : intern(&G.states, state, sizeof state);
-    if (to == G.parents.count) push(&G.parents, from);
-    push(&G.targets, to), push(&G.by, intern(&G.kinds, &kind, sizeof kind));
+    int stays = same(state, w->s, SW);
+    if (stays ? has_monotone(state) : G.probing && !covers(state, w->s)) return;
+    u32 from = G.ends.count, to = stays ? from : number_of(state, from);
+    if (to != COVERED) push(&G.targets, to), push(&G.by, intern(&G.kinds, &kind, sizeof kind));
 }
 
 /* Expand states until there are so many expanded states or edges, or `time` is over. Like all that
@@ -121,11 +160,13 @@ int expand(u64 states, u64 edges, double time) {
         return 0;
     }
     G.deadline = seconds() + time;
-    if (!G.parents.count) intern(&G.states, first_state, SW * 8), push(&G.parents, 0);
+    if (!G.parents.count) number_of(first_state, 0);
     while (G.ends.count < G.parents.count && G.ends.count < states && G.by.count < edges) {
-        memcpy(worker.s, (u64 *)G.states.items.data + G.ends.count * SW, SW * 8);
+        memcpy(worker.s, STATE(G.ends.count), SW * 8);
         memset(&G.mark, 0, sizeof G.mark);
-        for (u32 f = 0; f < FUNCTIONS; f++) actions[f].take(&worker);
+        for (G.probing = has_monotone(worker.s); G.probing >= 0; G.probing--)
+            for (u32 f = 0; f < FUNCTIONS && AT(peers, G.ends.count) != COVERED; f++) actions[f].take(&worker);
+        if (AT(peers, G.ends.count) == COVERED) memset(&G.mark, 0, sizeof G.mark);
         push(&G.marked, intern(&G.marks, &G.mark, sizeof G.mark));
         push(&G.ends, G.by.count);
     }
@@ -133,13 +174,15 @@ int expand(u64 states, u64 edges, double time) {
 }
 
 static List *const lists[] = {&G.states.items, &G.kinds.items, &G.marks.items, &G.ends, &G.targets,
-                              &G.by, &G.parents, &G.marked, &G.tasks, &G.scratch, &G.reverse};
+                              &G.by, &G.parents, &G.marked, &G.tasks, &G.scratch, &G.reverse,
+                              &G.shapes.items, &G.heads, &G.peers};
 u64 count_of(u64 list) { return lists[list]->count; }
 void *data_of(u64 list) { return lists[list]->data; }
+u32 find(const u64 *state) { return *slot(&G.states, state, SW); }  /* its number plus 1, or 0 */
 
 void end(void) {
     for (u32 i = 0; i < sizeof lists / sizeof *lists; i++) free(lists[i]->data);
-    free(G.states.table), free(G.kinds.table), free(G.marks.table);
+    free(G.states.table), free(G.kinds.table), free(G.marks.table), free(G.shapes.table);
     free_pool(&worker.pool);
     memset(&G, 0, sizeof G);
 }
@@ -149,22 +192,24 @@ void end(void) {
 enum { DUE = 1, COMES = 2, FAIR = 4 };
 
 static int allowed(const Kind *kind, const u64 *unsent) {
-    EACH(k) if (kind->sent[k] & unsent[k]) return 0;
+    EACH(k) if ((kind->sent[k] | kind->took[k]) & unsent[k]) return 0;
     return kind->lasts;
 }
 
 /* Whether a strongly connected component is fair. If only a part of it can be, add a task. */
-static int is_fair(Task part, const u32 *order, const u32 *group) {
-    u64 always[EW], took[EW] = {0}, sent[EW] = {0}, lost = 0;
+static int is_fair(Task part, const u32 *order, const u32 *group, u64 row) {
+    u64 always[EW], took[EW] = {0}, sent[EW] = {0}, lost = 0, reached = 1;
     EACH(k) always[k] = ~0ull;
     for (u32 i = part.from; i < part.to; i++) {
+        reached &= HAS(MARK(order[i])->after, row);
         EACH(k) always[k] &= MARK(order[i])->can[k];
         EDGES(e, order[i])
             if (group[AT(targets, e)] == group[order[i]] && allowed(KIND(e), part.unsent))
                 EACH(k) took[k] |= KIND(e)->took[k], sent[k] |= KIND(e)->sent[k];
     }
+    if (reached) return 0;
     EACH(k) {
-        u64 missed = always[k] & ~took[k] & (awaited[k] ^ sent[k]);
+        u64 missed = always[k] & ~took[k] & (awaited[k] ^ sent[k]) | took[k] & ~sent[k] & finitely[k];
         if (missed & awaited[k]) return 0;
         lost |= missed, part.unsent[k] |= missed;
     }
@@ -184,14 +229,14 @@ int search(u64 row, u64 *missing) {
         if (HAS(MARK(s)->before, row)) {
             found |= DUE;
             if (HAS(MARK(s)->after, row)) found |= COMES;
-            else group[s] = 1, order[count++] = s;
+            if (ALWAYS || !HAS(MARK(s)->after, row)) group[s] = 1, order[count++] = s;
         }
     for (u32 i = 0; i < count; i++)
         EDGES(e, order[i]) {
             u32 t = AT(targets, e);
             if (t >= G.ends.count || group[t]) continue;
             if (HAS(MARK(t)->after, row)) found |= COMES;
-            else group[t] = 1, order[count++] = t;
+            if (ALWAYS || !HAS(MARK(t)->after, row)) group[t] = 1, order[count++] = t;
         }
     for (u32 i = 0; i < count; i++) EACH(k) missing[k] |= MARK(order[i])->can[k] & ~MARK(order[i])->here[k];
     if (count) append(&G.tasks, &(Task){0, count}, sizeof(Task));
@@ -216,7 +261,7 @@ int search(u64 row, u64 *missing) {
                 if (low[s] != index[s]) continue;
                 part.from = part.to, groups++;
                 while (group[s] == own) group[order[part.to++] = stack[--stacked]] = groups;
-                if (is_fair(part, order, group)) found |= FAIR;
+                if (is_fair(part, order, group, row)) found |= FAIR;
             }
         }
     }

@@ -31,6 +31,7 @@ class NativeGraph:
         library.expand.argtypes = (number, number, ctypes.c_double)
         library.search.argtypes = (number, pointer)
         library.spread.argtypes = (pointer, pointer, number)
+        library.find.argtypes, library.find.restype = (pointer,), ctypes.c_uint32
         library.count_of.argtypes = library.data_of.argtypes = (number,)
         library.count_of.restype, library.data_of.restype = number, pointer
         state, events, rows = (
@@ -65,6 +66,11 @@ class NativeGraph:
             fields.append(int.from_bytes(content[:size], "little"))
             content = content[size:]
         return fields
+
+    def number(self, state: int) -> int | None:
+        """Return the number of a state, if it is known."""
+        found = self._library.find(state.to_bytes(self._fields["states"][0], "little"))
+        return found - 1 if found else None
 
     def search(self, row: int) -> tuple[bool, bool, bool, int]:
         """Return `DUE`, `COMES`, `FAIR` and the missing events; see `search` in graph.h."""

@@ -166,7 +166,9 @@ class Labels:
     """Where the labels of a step lie in its successor; see graph.h.
 
     `lasts`: for each action that is a step, whether it may be part of a cycle. `awaited`: a bit for
-    each event that must be taken even if it is not sent again.
+    each event that must be taken even if it is not sent again; `finite`: for each that is taken
+    only finitely often unless it is. `always`: whether the goal has to last. `monotone`: bits of a
+    state that only enable steps, if the graph is to leave out states that have fewer than another.
     """
 
     first: int
@@ -174,6 +176,9 @@ class Labels:
     rows: int
     lasts: tuple[bool, ...]
     awaited: int
+    finite: int = 0
+    always: bool = False
+    monotone: int = 0
 
 
 def write_graph(layout: Layout, labels: Labels) -> Program:
@@ -183,10 +188,12 @@ def write_graph(layout: Layout, labels: Labels) -> Program:
     functions = _functions(layout.model, actions)
     sizes = {"CLAIMS": 0, "SYMMETRIC": 0, "ELEMENTS": 0, "FEW": layout.words}
     sizes |= {"LABELS": labels.first, "EVENTS": labels.events, "ROWS": labels.rows}
-    sizes["STEPS"] = len(labels.lasts)
+    sizes |= {"STEPS": len(labels.lasts), "ALWAYS": int(labels.always)}
     main = (
         _array("const u64 first_state[W]", _words(layout, layout.pack(layout.start)))
         + _array("const u64 awaited[W]", _words(layout, labels.awaited))
+        + _array("const u64 finitely[W]", _words(layout, labels.finite))
+        + _array("const u64 monotone[W]", _words(layout, labels.monotone))
         + _array("const u8 lasts[STEPS+1]", (str(int(x)) for x in (*labels.lasts, False)))
         + _text("graph.h")
     )

@@ -22,17 +22,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from itertools import compress, islice
-
-from msgspec.structs import replace
+from itertools import islice
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.finite.links import compacted
-from accordant.finite.naming import Naming
-from accordant.finite.structure import Row, Structure
-from accordant.finite.unbounded import Unbounded
-from accordant.model.sorts import OpaqueSort, RoleSort
+from accordant.finite.structure import Row
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import Sort
 from accordant.modelcheck import LIVENESS_STATES
@@ -43,8 +38,9 @@ from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, labelled
 from accordant.modelcheck.liveness.instances import TIMED, Survey, with_sets, with_ticks
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
-from accordant.modelcheck.liveness.links import DEAFENING
+from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
+from accordant.modelcheck.liveness.stable.check import StableNetwork
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.scope import Scope, size_option
 from accordant.modelcheck.untimed import retimed, untimed
@@ -57,7 +53,6 @@ from accordant.verdict import (
     Skipped,
     Unknown,
 )
-from accordant.verdict import Step as Taken
 
 _SPURIOUS = Unknown(
     "it fails if comparisons with clocks may change in any order, but perhaps not with real clocks"
@@ -82,16 +77,15 @@ def decide(
 
     Raises `ReplayError` if the evaluator does not agree with what was found.
     """
-    if eventuality.stable or eventuality.always or eventuality.fair:
-        return EventualityResult(eventuality, Unknown("this form is not model checked yet"))
     plain, claim = untimed(model, (eventuality.before, eventuality.after), armed=False), eventuality
     expiries = None
-    if plain is None:
+    if plain is None and not (eventuality.stable or eventuality.always):
         expiries = Expiries(model, eventuality)
         plain, claim = expiries.model, expiries.claim
     if plain is None:
         return EventualityResult(eventuality, TIMED)
-    survey = _LeadsTo(compacted(plain), claim, Deadline(seconds), states, sizes)
+    kind = StableNetwork if claim.stable else _LeadsTo
+    survey = kind(compacted(plain), claim, Deadline(seconds), states, sizes)
     verdict = survey.cached(cache, claim)
     if expiries is not None and isinstance(verdict, Reachable):
         return EventualityResult(
@@ -130,16 +124,20 @@ class _LeadsTo(Survey):
             missing |= found.missing
         if scope not in self.tested:
             rows = sum(1 << instance.row_number(row) for row in instance.rows())
-            if any(mark.before & ~mark.after & rows for mark in space.marks):
+            if any(mark.before & ~mark.after & rows for mark in space.marks) or (
+                self._claim.always
+                and any(
+                    not space.marks[state].after >> number & 1
+                    for number in map(instance.row_number, instance.rows())
+                    for state in space.pending(number)
+                )
+            ):
                 self.tested.add(scope)
-        decided = self._nodes(scope) in map(self._nodes, self.deciding)
+        decided = self.nodes(scope) in map(self.nodes, self.deciding)
         unseen = missing and scope not in self.open
         if unseen and (decided or is_cut_short(instance, self.deadline)):
             self.open.add(scope)
-        asked, lacks = self.asked, set[str]()
-        for action, sorts in zip(asked.model.actions[asked.actions :], asked.lacks, strict=True):
-            if sorts and any(missing & instance.rows_of(u.symbol) for u in action.updates):
-                lacks |= {sort.name for sort in sorts}
+        lacks = instance.lacking(missing)
         if self.model.positions is not None:  # a full link can also keep the premise from holding
             full = instance.rows_of(FULL.symbol("can"))
             lacks |= (
@@ -168,23 +166,18 @@ class _LeadsTo(Survey):
             return self.untested("the premise never holds")
         if self.tested.isdisjoint(self.explored):
             return self.untested("the goal already holds wherever the premise does")
-        undecided = {self._nodes(s): s for s in self.explored if s in self.open}
-        for nodes in undecided.keys() & set(map(self._nodes, self.deciding)):
+        undecided = {self.nodes(s): s for s in self.explored if s in self.open}
+        for nodes in undecided.keys() & set(map(self.nodes, self.deciding)):
             del undecided[nodes]
         for scope in undecided.values():
             if found := self._with_more_values(scope):
                 return found
         return None if self._comes else self.untested("no execution reaches the goal")
 
-    def _nodes(self, scope: Scope) -> object:
-        """Return what instances share that differ only in their bounds on executions."""
-        sorts = (d.sort for d in self.model.sorts if isinstance(d, RoleSort | OpaqueSort))
-        return tuple(scope.size(sort.name) for sort in sorts), scope.parameters
-
     def _with_more_values(self, scope: Scope) -> Reachable | Unknown | None:
         """Try to decide an open instance with more ordered values; None if it may pass."""
         lacks, sorts = " or ".join(self.explored[scope].lacks), raised_sorts(self.asked)
-        optional = self.deciding and self._nodes(scope) not in map(self._nodes, self.required)
+        optional = self.deciding and self.nodes(scope) not in map(self.nodes, self.required)
         for further in _FURTHER:
             if (wider := self._widened(scope, sorts, further)) == scope:
                 continue
@@ -222,7 +215,8 @@ class _LeadsTo(Survey):
         return scope
 
     def _lasso(self, instance: Instance, scope: Scope, row: Row) -> Reachable | Unknown:
-        graph, pending = instance.space.graph, instance.space.pending(instance.row_number(row))
+        number = instance.row_number(row)
+        graph, pending = instance.space.failing(number), instance.space.pending(number)
         part = fair_part(graph, pending, graph.can)
         if part is None:
             raise ReplayError(f"the loop that refutes {self._claim.name} is not found again")
@@ -232,7 +226,9 @@ class _LeadsTo(Survey):
             raise ReplayError(f"the loop that refutes {self._claim.name} is not fair")
         path, due = instance.stem(pending, first)
         steps = [instance.step(edge) for edge in (*path, *again)]
-        return self._refuted(instance, scope, row, steps, Endless(due, len(path)))
+        return refutation(
+            self.model, self._claim, instance, scope, row, steps, Endless(due, len(path))
+        )
 
     def _livelock(self, instance: Instance, scope: Scope, row: Row) -> Reachable | Unknown | None:
         found = find_livelock(instance, row, self.deadline)
@@ -240,40 +236,9 @@ class _LeadsTo(Survey):
             return None
         steps = (*found.prefix, *found.cycle)
         endless = Endless(found.due, len(found.prefix), raised=found.raised)
-        return self._refuted(instance, scope, row, steps, endless, found.start)
-
-    def _refuted(
-        self,
-        instance: Instance,
-        scope: Scope,
-        row: Row,
-        steps: Sequence[Taken],
-        endless: Endless,
-        start: Structure | None = None,
-    ) -> Reachable | Unknown:
-        shown = [step.action.handler != DEAFENING for step in steps]
-        trace = instance.trace(self.model, compress(steps, shown), start)
-        since, again = sum(shown[: endless.since]), sum(shown[: endless.again])
-        endless = replace(endless, since=since, again=again)
-        claim, sizes = self._claim, scope.describe(self.model)
-        before = Unbounded(self.model, claim.before, claim.variables)
-        after = Unbounded(self.model, claim.after, claim.variables)
-        states = trace.states[endless.since :]
-        if not before(states[0], *row) or any(after(s, *row) is not False for s in states):
-            return Unknown(f"the result depends on values outside the instance, with {sizes}")
-        naming = Naming.of(self.model, states[0], named=True)
-        columns = map(naming, (variable.sort for variable in claim.variables), row)
-        values = tuple((name, _written([*islice(columns, count)])) for name, count in claim.names)
-        trace, endless = (
-            replace(trace, parameters=scope.parameters),
-            replace(endless, values=values),
+        return refutation(
+            self.model, self._claim, instance, scope, row, steps, endless, found.start
         )
-        return Reachable(claim.name, trace, instance.describe(sizes), endless)
-
-
-def _written(texts: Sequence[str]) -> str:
-    """Return a value as it is shown, given by its columns."""
-    return texts[0] if len(texts) == 1 else f"({', '.join(texts)})"
 
 
 def _is_fair(instance: Instance, first: int, again: Sequence[Step]) -> bool:
@@ -285,4 +250,4 @@ def _is_fair(instance: Instance, first: int, again: Sequence[Step]) -> bool:
     for step in again:
         took |= graph.kinds[step[2]].took
         sent |= graph.kinds[step[2]].sent
-    return not always & ~took & (graph.awaited ^ sent)
+    return not graph.missed(always, took, sent)

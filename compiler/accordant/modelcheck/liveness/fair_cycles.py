@@ -7,12 +7,15 @@ taken in all states of a loop, and never is, makes it unfair
 - if it is not awaited and the loop does send it: a message that is sent again and again arrives,
   perhaps where nobody takes it; what was sent before the loop only may be lost.
 
+A `finite` event also makes a loop unfair if the loop takes it and does not send it: one send
+explains only finitely many deliveries.
+
 An execution can also stay where it is: a state without steps is a loop as well.
 
 These are conditions of Streett. A strongly connected part that is unfair for the first reason has
-no fair loop at all. If it is so for the second, no fair loop has the steps that send the event:
-they are taken away, and what is left falls into parts again (E. Allen Emerson, Chin-Laung Lei,
-Modalities for Model Checking, 1987).
+no fair loop at all. If it is so for another, no fair loop has the steps that send or take the
+event: they are taken away, and what is left falls into parts again (E. Allen Emerson, Chin-Laung
+Lei, Modalities for Model Checking, 1987).
 """
 
 from __future__ import annotations
@@ -30,6 +33,10 @@ class Kind:
     sent: int
     lasts: bool = True
 
+    def remains(self, unsent: int) -> bool:
+        """Whether a loop without some events can have such a step."""
+        return self.lasts and not (self.sent | self.took) & unsent
+
 
 @dataclass(slots=True)
 class Graph:
@@ -43,6 +50,11 @@ class Graph:
     can: Sequence[int] = field(default_factory=list)
     targets: Sequence[Sequence[int]] = field(default_factory=list)
     by: Sequence[Sequence[int]] = field(default_factory=list)
+    finite: int = 0
+
+    def missed(self, always: int, took: int, sent: int) -> int:
+        """Return the events to which a loop is unfair."""
+        return always & ~took & (self.awaited ^ sent) | took & ~sent & self.finite
 
     def steps(self, state: int) -> Iterator[tuple[int, int]]:
         """Yield the steps from a state: where each leads, and the number of its kind."""
@@ -55,7 +67,7 @@ Step = tuple[int, int, int]
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """States all of which a fair loop can have, by steps that send none of `unsent`."""
+    """States all of which a fair loop can have, by steps that send or take none of `unsent`."""
 
     states: Collection[int]
     unsent: int
@@ -70,13 +82,13 @@ def fair_part(graph: Graph, region: Iterable[int], can: Sequence[int]) -> Part |
     for state in states:
         if can[state] & graph.awaited and state not in graph.targets[state]:
             continue  # something has to happen, and leads elsewhere
-        part = next(_fair_parts(graph, (state,), can), None)
+        part = next(fair_parts(graph, (state,), can), None)
         if part is not None:
             return part
-    return next(_fair_parts(graph, states, can), None)
+    return next(fair_parts(graph, states, can), None)
 
 
-def _fair_parts(graph: Graph, region: Collection[int], can: Sequence[int]) -> Iterator[Part]:
+def fair_parts(graph: Graph, region: Collection[int], can: Sequence[int]) -> Iterator[Part]:
     """Yield the maximal parts of the region that are fair loops."""
     waiting = [(region, 0)]
     while waiting:
@@ -87,17 +99,13 @@ def _fair_parts(graph: Graph, region: Collection[int], can: Sequence[int]) -> It
                 always &= can[state]
                 for target, number in graph.steps(state):
                     kind = graph.kinds[number]
-                    if target in part and kind.lasts and not kind.sent & unsent:
+                    if target in part and kind.remains(unsent):
                         took |= kind.took
                         sent |= kind.sent
-            missed = always & ~took
-            if missed & graph.awaited & ~sent:
-                continue
-            lost = missed & sent & ~graph.awaited
-            if not lost:
+            if not (missed := graph.missed(always, took, sent)):
                 yield Part(part, unsent)
-            else:
-                waiting.append((part, unsent | lost))
+            elif not missed & graph.awaited:
+                waiting.append((part, unsent | missed))
 
 
 def _connected(graph: Graph, states: Collection[int], unsent: int) -> Iterator[Collection[int]]:
@@ -113,7 +121,7 @@ def _connected(graph: Graph, states: Collection[int], unsent: int) -> Iterator[C
 
     def after(state: int) -> Iterator[int]:
         steps = ((t, graph.kinds[n]) for t, n in graph.steps(state) if t in inside)
-        return (t for t, kind in steps if kind.lasts and not kind.sent & unsent)
+        return (t for t, kind in steps if kind.remains(unsent))
 
     for first in inside:
         if first in numbers:
@@ -153,7 +161,7 @@ def loop(graph: Graph, part: Part, first: int, can: Sequence[int]) -> list[Step]
             always &= can[state]
             took |= graph.kinds[number].took
             sent |= graph.kinds[number].sent
-        missed = always & ~took & (graph.awaited ^ sent)
+        missed = graph.missed(always, took, sent)
         here = found[-1][1] if found else first
         if not missed:
             if here == first:
@@ -161,9 +169,9 @@ def loop(graph: Graph, part: Part, first: int, can: Sequence[int]) -> list[Step]
             found += _way(graph, part, here, lambda step: step[1] == first)
             continue
 
-        def helps(step: Step, missed: int = missed) -> bool:
+        def helps(step: Step, missed: int = missed, took: int = took) -> bool:
             kind = graph.kinds[step[2]]
-            ends = kind.took | kind.sent & graph.awaited | ~can[step[1]]
+            ends = (kind.took | ~can[step[1]]) & ~took | kind.sent & (graph.awaited | took)
             return bool(ends & missed)
 
         found += _way(graph, part, here, helps)
@@ -177,7 +185,7 @@ def _way(graph: Graph, part: Part, first: int, ends: Callable[[Step], bool]) -> 
         state = waiting.popleft()
         for target, number in graph.steps(state):
             kind = graph.kinds[number]
-            if target not in part.states or not kind.lasts or kind.sent & part.unsent:
+            if target not in part.states or not kind.remains(part.unsent):
                 continue
             step = (state, target, number)
             if ends(step):

@@ -14,9 +14,10 @@ when no handler accepts it is gone.
 An event that is accepted, but for a value that the instance lacks (see `Action.takers`), can be
 taken as well: no step takes it, so no loop is fair to it, and it is a `lack` of the instance.
 
-The delivery of a reliable message is awaited, like a timer; see `links`.
+The delivery of a reliable message is awaited, like a timer; see `links`. So is a request that the
+property calls fair. For a fair question, see `answers`.
 
-What is nothing to rely on has no event: what clients ask, crashes, what a faulty node does, and
+What is nothing to rely on has no event: other requests, crashes, what a faulty node does, and
 what a property does without: nodes of roles, and timers. If such a step needs a greater value, it
 gets an event that is never awaited, so that the instance is reported as open where it lacks one.
 
@@ -26,7 +27,7 @@ enabled, so no loop is fair that leaves them out, and its state is marked with t
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -35,7 +36,7 @@ from msgspec.structs import replace
 from accordant.finite.integers import has_integers
 from accordant.finite.links import blocked, new_positions, unblocked
 from accordant.finite.normal import assume
-from accordant.finite.priority import refused
+from accordant.finite.priority import event_inputs, refused
 from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.model.sorts import SetSort
 from accordant.model.system import (
@@ -70,6 +71,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.modelcheck.cone_of_influence import relevant
+from accordant.modelcheck.liveness.answers import answered, with_refusals
 from accordant.modelcheck.liveness.links import (
     deliveries,
     link_of,
@@ -93,13 +95,15 @@ class Event:
     """Events of one kind: a row of `columns` is one.
 
     `history`: where the messages stand that are delivered, or the timers that run; None for a start
-    or recovery. `awaited`: whether it has to be taken though it is not sent again.
+    or recovery. `awaited`: whether it has to be taken though it is not sent again. `finite`: if
+    it is taken infinitely often only if it is sent infinitely often.
     """
 
     name: str
     columns: tuple[Sort, ...]
     history: Symbol | None = None
     awaited: bool = True
+    finite: bool = False
 
     def symbol(self, group: str) -> Symbol:
         """Return the relation that says something of these events."""
@@ -133,7 +137,8 @@ class Labelled:
     Its first actions are steps: those of the model itself, and crashes and timeouts that change
     nothing but timers. `lasts`: for each, whether it can be taken for ever. `lacks`: for each
     further one, the sorts of which the instance may lack a value. `kept`: the symbols that can make
-    a difference, labels among them; these lie behind all others.
+    a difference, labels among them; these lie behind all others. `always`: whether the goal has to
+    last. `monotone`: see `Labels`.
     """
 
     model: Model
@@ -143,6 +148,8 @@ class Labelled:
     lasts: tuple[bool, ...]
     lacks: tuple[tuple[Sort, ...], ...]
     kept: frozenset[Symbol]
+    always: bool = False
+    monotone: frozenset[Symbol] = frozenset()
 
     @property
     def actions(self) -> int:
@@ -157,7 +164,7 @@ class Labelled:
 
 
 @dataclass(frozen=True, slots=True)
-class _Taken:
+class Taking:
     """That an action takes the `event` with this row of `terms`, where `condition` holds."""
 
     event: Event
@@ -174,13 +181,40 @@ class _Taken:
 
 def labelled(model: Model, eventuality: Eventuality) -> Labelled:
     """Return the model whose steps say what fairness to them asks."""
-    model = with_links(replace(model, actions=tuple(_with_timers(model))), eventuality)
-    taken = {action.name: tuple(_events(model, eventuality, action)) for action in model.actions}
-    enabled = {action.name: _enabled(model, action, taken[action.name]) for action in model.actions}
+    model = with_links(replace(model, actions=tuple(with_timers(model))), eventuality)
+    model = with_refusals(model, eventuality.fair)
+    taken, enabled = {}, {}
+    for action in model.actions:
+        own = tuple(events_of(model, eventuality, action))
+        enabled[action.name] = _enabled(model, eventuality, action, own)
+        taken[action.name] = (
+            own if any(one.event.finite for one in own) else (*own, *_copies(model, action))
+        )
+    return with_labels(model, eventuality, taken, enabled)
+
+
+def with_labels(
+    model: Model,
+    eventuality: Eventuality,
+    taken: Mapping[str, Sequence[Taking]],
+    enabled: Mapping[str, Sequence[Taking]],
+    flags: Mapping[Event, Term] = {},
+) -> Labelled:
+    """Return the model with the events that each action, by name, has `taken` and shows `enabled`.
+
+    Other actions get no labels, and are in no cycle. `flags` are enabled where their formulas hold.
+    """
     marked = (*taken.values(), *enabled.values())
+    counted = [action for action in model.actions if action.name in taken]
+    answers = {a.name: list(answered(counted, a, eventuality.fair)) for a in counted}
+    questions = {
+        one.name: Event(one.name, one.columns, awaited=False, finite=True)
+        for found in answers.values()
+        for one in found
+    }
     events = (*_first_events(model), *dict.fromkeys(one.event for found in marked for one in found))
     stalled = {Event(s.name, s.arguments, awaited=False): s for s in stalls(model)}
-    events += (*stalled,)
+    events += (*stalled, *questions.values(), *flags)
     events += (FULL,) * (model.positions is not None)
     computed = computed_sorts(model)
     inside = [Apply(in_range(v.sort), (v,)) for v in eventuality.variables if v.sort in computed]
@@ -189,9 +223,15 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
     before, after = (Symbol(name, columns, BOOL, mutable=True) for name in ("before", "after"))
     actions, further, lacks = [], [], list[tuple[Sort, ...]]()
     for action in model.actions:
+        if action.name not in taken:
+            actions.append(replace(action, assertions=()))
+            continue
         can = tuple(one.says("can") for one in enabled[action.name])
         labels = [*can, *(one.says("took") for one in taken[action.name])]
         labels += _sent(action, events)
+        for one in answers[action.name]:
+            labels.append(Update(questions[one.name].symbol("took"), one.row, one.asked))
+            labels.append(Update(questions[one.name].symbol("sent"), one.row, one.given))
         for event in stalled:
             sender, receiver = ends = _ends(event)
             if (sends := sends_on(model, action, sender, receiver)) != FALSE:
@@ -210,21 +250,22 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
                 lacks.append(tuple(dict.fromkeys(sorts)))
     for event, symbol in stalled.items():  # enabled and never taken: sending on for ever is unfair
         ends = _ends(event)
-        can, forged = (_Taken(event, ends, TRUE).says("can"),), Forged("", ends[1].sort, None, ())
+        can, forged = (Taking(event, ends, TRUE).says("can"),), Forged("", ends[1].sort, None, ())
         guard, role = Apply(symbol, ends), ends[1].sort.name
         further.append(Action(event.name, role, "", ends[1], forged, (), (), ends, guard, can, ()))
         lacks.append(())
     every = (event.symbol(group) for group in GROUPS for event in events)
+    flagged = {event.symbol("can"): formula for event, formula in flags.items()}
     look = (
-        *(Update(symbol, _formals(symbol.arguments), FALSE) for symbol in every),
+        *(Update(s, _formals(s.arguments), flagged.get(s, FALSE)) for s in every),
         Update(before, eventuality.variables, conjunction((*inside, eventuality.before))),
         Update(after, eventuality.variables, conjunction((*inside, eventuality.after))),
     )
     armed = [timer.armed for timer in model.timers if timer.armed not in model.symbols]
-    with_labels = _with_look(model, armed, (*actions, *further), look)
-    kept = relevant(with_labels, (update.symbol for update in look))
-    lasts = tuple(not isinstance(action.trigger, Crashed) for action in actions)
-    return Labelled(with_labels, events, before, after, lasts, (*lacks, ()), kept)
+    whole = _with_look(model, armed, (*actions, *further), look)
+    kept = relevant(whole, (update.symbol for update in look))
+    lasts = tuple(a.name in taken and not isinstance(a.trigger, Crashed) for a in actions)
+    return Labelled(whole, events, before, after, lasts, (*lacks, ()), kept, eventuality.always)
 
 
 def _ends(link: Event) -> tuple[Var, Var]:
@@ -235,10 +276,13 @@ def _first_events(model: Model) -> tuple[Event, ...]:
     return (_BEYOND,) if has_ranges(model) else ()
 
 
-def _enabled(model: Model, action: Action, taken: tuple[_Taken, ...]) -> tuple[_Taken, ...]:
+def _enabled(
+    model: Model, claim: Eventuality, action: Action, taken: tuple[Taking, ...]
+) -> tuple[Taking, ...]:
     """Return the events that are enabled wherever the action is."""
     # What the application has to answer in a certain way may never happen.
-    answers = {v for c in action.choices if c.kind == "ask" for v in c.variables}
+    asked = (c for c in action.choices if c.kind == "ask" and c.name not in claim.fair)
+    answers = {v for choice in asked for v in choice.variables}
     if link_of(model, action) is not None:
         answers.clear()  # whatever they are, the message is delivered, if only to be ignored
     if taken and all(answers.isdisjoint(free_variables(t)) for t in action.unfolded(action.guard)):
@@ -246,7 +290,7 @@ def _enabled(model: Model, action: Action, taken: tuple[_Taken, ...]) -> tuple[_
     if not unblocked(model, action).fresh:
         return ()
     event = Event(f"optional {action.name}", (action.node.sort,), awaited=False)
-    return (_Taken(event, (action.node,), TRUE),)
+    return (Taking(event, (action.node,), TRUE),)
 
 
 def looked_at(model: Model, formula: Term, lasts: Sequence[bool]) -> Labelled:
@@ -265,9 +309,9 @@ def looked_at(model: Model, formula: Term, lasts: Sequence[bool]) -> Labelled:
         label = Update(event.symbol("took"), (), other_pick(action))
         actions.append(replace(action, updates=(*action.updates, label), assertions=()))
     model = replace(model, symbols=(*model.symbols, *orders(model)))
-    with_labels = _with_look(model, (), actions, look)
-    kept = relevant(with_labels, (update.symbol for update in look))
-    return Labelled(with_labels, events, before, after, tuple(lasts), ((),), kept)
+    whole = _with_look(model, (), actions, look)
+    kept = relevant(whole, (update.symbol for update in look))
+    return Labelled(whole, events, before, after, tuple(lasts), ((),), kept)
 
 
 def _with_look(
@@ -315,7 +359,7 @@ def _sets(model: Model, action: Action) -> Iterator[Sort]:
 # --- timers ------------------------------------------------------------------------------------
 
 
-def _with_timers(model: Model) -> Iterator[Action]:
+def with_timers(model: Model) -> Iterator[Action]:
     """Yield the actions, with timers that run; and those that change nothing else."""
     by_role = {
         timer.role: [t for t in model.timers if t.role == timer.role] for timer in model.timers
@@ -362,7 +406,7 @@ def _plain(
 # --- events ------------------------------------------------------------------------------------
 
 
-def _events(model: Model, eventuality: Eventuality, action: Action) -> Iterator[_Taken]:
+def events_of(model: Model, eventuality: Eventuality, action: Action) -> Iterator[Taking]:
     """Yield the events that an action takes, as far as there is something to rely on."""
     if action.role in eventuality.without:
         return
@@ -372,7 +416,7 @@ def _events(model: Model, eventuality: Eventuality, action: Action) -> Iterator[
     match action.trigger:
         case Received():
             for one in _deliveries(model, eventuality, action, action.trigger):
-                yield _Taken(one.event, one.terms, conjunction((correct, one.condition)))
+                yield Taking(one.event, one.terms, conjunction((correct, one.condition)))
             return
         case TimedOut(timer=timer) if timer in eventuality.without:
             return
@@ -385,16 +429,18 @@ def _events(model: Model, eventuality: Eventuality, action: Action) -> Iterator[
             name, variables = "start", []
         case Recovered():
             name, variables = "recover", []
+        case Requested(request=request) if request in eventuality.fair:
+            name, variables = f"request {request}", event_inputs(action)
         case Requested() | Crashed() | Forged() | Ticked():
             return
     terms = (action.node, *variables)
     columns = tuple(variable.sort for variable in terms)
-    yield _Taken(Event(f"{action.role}.{name}", columns, history), terms, correct)
+    yield Taking(Event(f"{action.role}.{name}", columns, history), terms, correct)
 
 
 def _deliveries(
     model: Model, claim: Eventuality, action: Action, trigger: Received
-) -> Iterator[_Taken]:
+) -> Iterator[Taking]:
     """Yield the events of what a handler receives."""
     link = link_of(model, action)
     owed = stays_up(model, trigger.sender, claim.without)
@@ -403,7 +449,7 @@ def _deliveries(
         ends = (trigger.sender, action.node)
         if (due := conjunction((owed, must_advance(model, *ends)))) != FALSE:
             sorts = (trigger.sender.sort, action.node.sort)
-            yield _Taken(Event(f"link from {sorts[0]} to {sorts[1]}", sorts), ends, due)
+            yield Taking(Event(f"link from {sorts[0]} to {sorts[1]}", sorts), ends, due)
         if reliable:
             return
     for history, row, condition in deliveries(model, action):
@@ -411,9 +457,18 @@ def _deliveries(
         if reliable and order == "any":
             condition = conjunction((condition, undelivered(history, row)))
         if reliable:
-            yield _Taken(Event(name, columns), row, conjunction((owed, condition)))
+            yield Taking(Event(name, columns), row, conjunction((owed, condition)))
         else:
-            yield _Taken(Event(name, columns, history, awaited=False), row, condition)
+            yield Taking(Event(name, columns, history, False, finite=True), row, condition)
+
+
+def _copies(model: Model, action: Action) -> Iterator[Taking]:
+    """Yield events that only limit the duplicates of a message, where fair loss does not apply."""
+    link = link_of(model, action)
+    if isinstance(action.trigger, Received) and (link is None or link.order == "any"):
+        for history, row, condition in deliveries(model, action):
+            name, columns = f"copy of {history.name} at {action.role}", tuple(t.sort for t in row)
+            yield Taking(Event(name, columns, history, False, finite=True), row, condition)
 
 
 def _sent(action: Action, events: Sequence[Event]) -> Iterator[Update]:

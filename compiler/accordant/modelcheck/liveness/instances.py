@@ -93,6 +93,7 @@ class Survey:
     _large: bool = False
     _joins: bool = True
     none = "no instance meets the assumptions"
+    factor = 6  # of the states of one stage to those of the last
 
     def check(
         self, instance: Instance, scope: Scope, needed: bool
@@ -116,6 +117,11 @@ class Survey:
     def deciding(self) -> list[Scope]:
         """The instances that decide the property."""
         return [s for s in self.explored if s in self.tested and s not in self.open]
+
+    def nodes(self, scope: Scope) -> object:
+        """Return what instances share that differ only in their bounds on executions."""
+        sorts = (d.sort for d in self.model.sorts if isinstance(d, RoleSort | OpaqueSort))
+        return tuple(scope.size(sort.name) for sort in sorts), scope.parameters
 
     def untested(self, reason: str) -> Unknown:
         """Return the verdict where the property could not fail in any complete instance."""
@@ -245,7 +251,9 @@ class Survey:
             except TooLarge as error:
                 return Skipped(sizes, str(error))
             limit = self.states if needed else max(1, left)
-            for _ in instance.stages(limit, 1 if needed else _EVALUATED, self.deadline):
+            for _ in instance.stages(
+                limit, 1 if needed else _EVALUATED, self.deadline, self.factor
+            ):
                 if not isinstance(found := self.check(instance, scope, needed), set):
                     return found
                 lacks |= found

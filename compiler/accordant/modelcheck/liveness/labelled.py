@@ -55,7 +55,12 @@ class Instance:
         before = self.layout.cells[asked.before]
         awaited = sum(self.rows_of(event.symbol("can")) for event in asked.events if event.awaited)
         events = (before.start - first) // len(GROUPS)
-        self.labels = Labels(first, events, before.count, asked.lasts, awaited)
+        finite = sum(self.rows_of(event.symbol("can")) for event in asked.events if event.finite)
+        cells = (cells for symbol, cells in self.layout.cells.items() if symbol in asked.monotone)
+        monotone = sum((1 << one.count) - 1 << one.start for one in cells)
+        self.labels = Labels(
+            first, events, before.count, asked.lasts, awaited, finite, asked.always, monotone
+        )
         self.space = StateGraph(self.layout, self.labels)
 
     @property
@@ -74,14 +79,27 @@ class Instance:
         cells = self.layout.cells[symbol]
         return (1 << cells.count) - 1 << cells.start - self._first
 
+    def lacking(self, missing: int) -> set[str]:
+        """Return the types of which the instance lacks a value to take some events."""
+        further = zip(self.asked.model.actions[self.asked.actions :], self.asked.lacks, strict=True)
+        return {
+            sort.name
+            for action, sorts in further
+            for sort in sorts
+            if any(missing & self.rows_of(update.symbol) for update in action.updates)
+        }
+
     def row_number(self, row: Row) -> int:
         """Return the bit of a row of the property's variables in a `Mark`."""
         cells = self.layout.cells[self.asked.before]
         return cells.bit(self.layout.row_places(cells.symbol, row)) - cells.start
 
-    def stages(self, limit: int, slower: int, deadline: Deadline) -> Iterator[None]:
+    def stages(
+        self, limit: int, slower: int, deadline: Deadline, factor: int = 6
+    ) -> Iterator[None]:
         """Expand up to `limit` states, pausing after each stage so that bugs are found early.
 
+        Each stage is `factor` times the last.
         Without a C compiler the limit is divided by `slower`. Raises `OutOfTime`.
         """
         if not self.large:
@@ -96,7 +114,7 @@ class Instance:
             yield
             if self.space.complete or stage >= limit:
                 return
-            stage *= 6
+            stage *= factor
 
     def describe(self, sizes: str) -> str:
         """Return how many states were searched, in words."""

@@ -17,7 +17,7 @@ Every execution of the resulting model is one of the original, with links that a
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -106,6 +106,17 @@ def deliveries(model: Model, action: Action) -> Iterator[tuple[Symbol, tuple[Ter
         yield history.symbol, tuple(terms), conjunction(conditions)
 
 
+def channels(model: Model) -> dict[tuple[str, Sort, Sort], list[Action]]:
+    """Return the handlers of messages that can be duplicated, by message, sender and receiver."""
+    found: dict[tuple[str, Sort, Sort], list[Action]] = {}
+    for action in model.actions:
+        link, trigger = link_of(model, action), action.trigger
+        if isinstance(trigger, Received) and (link is None or link.order == "any"):
+            channel = (trigger.message, trigger.sender.sort, action.node.sort)
+            found.setdefault(channel, []).append(action)
+    return found
+
+
 def undelivered(history: Symbol, row: Sequence[Term]) -> Apply:
     """Return that a reliable message on default links was sent after its last delivery."""
     symbol = Symbol(f"undelivered {history.name}", tuple(t.sort for t in row), BOOL, mutable=True)
@@ -116,7 +127,7 @@ def stays_up(model: Model, node: Var, without: Collection[str]) -> Term:
     """Return that a node is correct. Only between two such nodes is a link reliable."""
     if node.sort.name in without:
         return FALSE
-    return negation(disjunction((_has_stopped(model, node), _is_faulty(model, node))))
+    return negation(disjunction((has_stopped(model, node), is_faulty(model, node))))
 
 
 def must_advance(model: Model, sender: Var, receiver: Var) -> Term:
@@ -141,7 +152,7 @@ def with_links(model: Model, claim: Eventuality) -> Model:
     if not model.links:
         return model
     seen = observed(model, (claim.before, claim.after))
-    model = _with_undelivered(model, claim.without)
+    model = with_undelivered(model, claim.without)
     model = _with_loss(model, claim.without, seen)
     for role, _ in model.role_sorts():
         model = _without_backlog(model, role, role.name in claim.without, seen)
@@ -212,7 +223,7 @@ def with_relations(model: Model, symbols: Collection[Symbol], actions: Sequence[
     )
 
 
-def _phase_is(model: Model, node: Var, phase: str) -> Term:
+def phase_is(model: Model, node: Var, phase: str) -> Term:
     """Return that a node is in a phase; one of a role without phases is always up."""
     for symbol in model.symbols:
         if symbol.kind == "phase" and symbol.arguments == (node.sort,):
@@ -220,34 +231,34 @@ def _phase_is(model: Model, node: Var, phase: str) -> Term:
     return TRUE if phase == "Up" else FALSE
 
 
-def _has_stopped(model: Model, node: Var) -> Term:
+def has_stopped(model: Model, node: Var) -> Term:
+    """Return that a node is down for good."""
     stops = any(a.role == node.sort.name and a.trigger == Crashed(True) for a in model.actions)
-    return _phase_is(model, node, "Down") if stops else FALSE
+    return phase_is(model, node, "Down") if stops else FALSE
 
 
-def _is_faulty(model: Model, node: Var) -> Term:
+def is_faulty(model: Model, node: Var) -> Term:
+    """Return that a node is Byzantine."""
     return disjunction(Apply(b.faulty, (node,)) for b in model.byzantine if b.role == node.sort)
 
 
 # --- reliable messages on default links --------------------------------------------------------
 
 
-def _with_undelivered(model: Model, without: Collection[str]) -> Model:
-    handlers: dict[tuple[str, Sort, Sort], list[Action]] = {}
-    for action in model.actions:
-        link, trigger = link_of(model, action), action.trigger
-        if not (link and link.order == "any" and link.reliable and isinstance(trigger, Received)):
-            continue
-        if action.role not in without and trigger.sender.sort.name not in without:
-            channel = (link.message, trigger.sender.sort, action.node.sort)
-            handlers.setdefault(channel, []).append(action)
-    ignoring = [_ignoring(model, group) for group in handlers.values()]
+def with_undelivered(model: Model, without: Collection[str]) -> Model:
+    """Return the model with the `undelivered` relations, and steps that ignore such messages."""
+    ignored = [
+        ignoring(model, handlers, undelivered)
+        for (_, sender, receiver), handlers in channels(model).items()
+        if link_of(model, handlers[0]) and sender.name not in without
+        if receiver.name not in without
+    ]
     relations = {
         history: undelivered(history, row).symbol
-        for action in ignoring
+        for action in ignored
         for history, row, _ in deliveries(model, action)
     }
-    actions = [_noting(model, action, relations) for action in (*model.actions, *ignoring)]
+    actions = [_noting(model, action, relations) for action in (*model.actions, *ignored)]
     return with_relations(model, relations.values(), actions)
 
 
@@ -275,17 +286,19 @@ def _noting(model: Model, action: Action, relations: Mapping[Symbol, Symbol]) ->
     return replace(action, updates=(*action.updates, *updates))
 
 
-def _ignoring(model: Model, handlers: Sequence[Action]) -> Action:
-    """Return the action in which an undelivered message arrives, and no handler accepts it."""
+def ignoring(
+    model: Model, handlers: Sequence[Action], waits: Callable[[Symbol, Sequence[Term]], Term]
+) -> Action:
+    """Return the action in which a message that `waits` arrives, and no handler accepts it."""
     first, trigger = handlers[0], handlers[0].trigger
     assert isinstance(trigger, Received)
     event = (first.node, *event_inputs(first))
     due = disjunction(
-        conjunction((condition, undelivered(history, row)))
+        conjunction((condition, waits(history, row)))
         for history, row, condition in deliveries(model, first)
     )
     name = f"ignore_{trigger.message}_from_{trigger.sender.sort}"
-    guard = conjunction((_phase_is(model, first.node, "Up"), due))
+    guard = conjunction((phase_is(model, first.node, "Up"), due))
     action = Action(
         f"{first.role}.{name}", first.role, name, first.node, trigger, (), (), event, guard, (), ()
     )
@@ -388,7 +401,7 @@ def _without_backlog(model: Model, role: Sort, exempt: bool, seen: Collection[Sy
     dropped = [symbol for symbol in dropped if symbol not in seen]
     stopping = [a for a in model.actions if a.role == role.name and a.trigger == Crashed(True)]
     node, deaf = Var("self", role), Symbol(f"deaf {role}", (role,), BOOL, mutable=True)
-    unreliable = TRUE if exempt else _is_faulty(model, node)
+    unreliable = TRUE if exempt else is_faulty(model, node)
     if not dropped or (unreliable == FALSE and not stopping):
         return model
 
@@ -405,7 +418,7 @@ def _without_backlog(model: Model, role: Sort, exempt: bool, seen: Collection[Sy
         if update.symbol not in dropped:
             return update
         to = update.formals[1]
-        gone = (is_deaf(to), _has_stopped(model, to))
+        gone = (is_deaf(to), has_stopped(model, to))
         return replace(update, value=conjunction((update.value, *map(negation, gone))))
 
     actions = []

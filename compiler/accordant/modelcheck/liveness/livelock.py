@@ -37,6 +37,7 @@ from accordant.finite.sweeps import swept_above
 from accordant.model.forms import instantiate, lift_conditionals, negation_normal
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
+from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
     And,
@@ -78,15 +79,20 @@ class Livelock:
 
 
 @dataclass(frozen=True, slots=True)
-class _Shift:
+class Shift:
     """`moves`: the cut and the distance, by sort. `searched`: symbols without leftovers."""
 
     moves: Mapping[Sort, tuple[int, int]]
     searched: frozenset[Symbol]
 
     def up(self, sort: Sort, index: int, times: int = 1) -> int:
+        """Return the index of a value after so many shifts."""
         cut, distance = self.moves.get(sort, (0, 0))
         return index if index < cut else index + times * distance
+
+    def is_moved(self, sort: Sort, index: int) -> bool:
+        """Whether a value is at or above the cut."""
+        return self.up(sort, index) != index
 
     def down(self, sort: Sort, index: int, times: int = 1) -> int:
         """Return the index that `up` maps to this one; -1 in the gap."""
@@ -99,7 +105,7 @@ class _Shift:
 def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock | None:
     """Return a livelock that avoids the goal for a row of the property's variables, or None."""
     shifts = list(islice(_shifts(instance, row), _SHIFTS))
-    space, graph = instance.space, instance.space.graph
+    space, graph = instance.space, instance.space.failing(instance.row_number(row))
     pending = space.pending(instance.row_number(row)) if shifts else {}
     numbers = {space.states[state]: state for state in pending}
     for shift in shifts:
@@ -116,7 +122,8 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
             targets[state], by[state] = [*targets[state], target], [*by[state], len(kinds)]
             deliveries[len(kinds)] = steps
             kinds.append(Kind(took, sent))
-        rewound = replace(graph, kinds=kinds, targets=targets, by=by)
+        finite = graph.finite & ~_events_where(instance, shift.is_moved)  # each is a new one
+        rewound = replace(graph, kinds=kinds, targets=targets, by=by, finite=finite)
         part = fair_part(rewound, pending, graph.can)
         if part is None:
             continue
@@ -208,7 +215,7 @@ def _sees_unused(speech: Speech, term: Term, parameters: Sequence[Var]) -> bool:
     return False
 
 
-def _shifts(instance: Instance, row: Row) -> Iterator[_Shift]:
+def _shifts(instance: Instance, row: Row) -> Iterator[Shift]:
     """Yield the shifts that leave zero, owners, constants and the property's row unchanged."""
     model, layout = instance.asked.model, instance.layout
     sorts = shiftable(instance.asked)
@@ -224,23 +231,18 @@ def _shifts(instance: Instance, row: Row) -> Iterator[_Shift]:
         choices.append([None, *moves])
     for chosen in product(*choices):
         if moved := {sort: move for sort, move in zip(sorts, chosen, strict=True) if move}:
-            yield _Shift(moved, frozenset[Symbol]().union(*(sorts[sort] for sort in moved)))
+            yield Shift(moved, frozenset[Symbol]().union(*(sorts[sort] for sort in moved)))
 
 
 # --- rewind edges ------------------------------------------------------------------------------
 
 
 def _rewinds(
-    instance: Instance, shift: _Shift, numbers: Mapping[int, int]
+    instance: Instance, shift: Shift, numbers: Mapping[int, int]
 ) -> Iterator[tuple[int, int, list[Step]]]:
     """Yield each rewind among some states: from, to, and deliveries of what it would drop."""
-    layout, graph = instance.layout, instance.space.graph
-    lowered, dropped = _lowering(instance, shift), 0
-    for event in instance.asked.events:
-        cells = layout.cells[event.symbol("can")]
-        for indices in product(*map(range, cells.sizes)):
-            if -1 in map(shift.down, event.columns, indices):
-                dropped |= 1 << cells.bit(indices) - instance.labels.first
+    graph, lowered = instance.space.graph, lowering(instance, shift)
+    dropped = _events_where(instance, lambda sort, index: shift.down(sort, index) < 0)
     for bits, state in numbers.items():
         target = numbers.get(lowered(bits), state)
         if target == state:
@@ -254,7 +256,18 @@ def _rewinds(
             yield state, target, steps
 
 
-def _lowering(instance: Instance, shift: _Shift) -> Callable[[int], int]:
+def _events_where(instance: Instance, test: Callable[[Sort, int], bool]) -> int:
+    """Return the events that have a value, given by its sort and index, that passes a test."""
+    found = 0
+    for event in instance.asked.events:
+        cells = instance.layout.cells[event.symbol("can")]
+        for indices in product(*map(range, cells.sizes)):
+            if any(map(test, event.columns, indices)):
+                found |= 1 << cells.bit(indices) - instance.labels.first
+    return found
+
+
+def lowering(instance: Instance, shift: Shift) -> Callable[[int], int]:
     """Return the function from a shifted copy to its original; -1 for any other state."""
     layout = instance.layout
     initial = top = layout.pack(instance.start)
@@ -293,21 +306,29 @@ def _lowering(instance: Instance, shift: _Shift) -> Callable[[int], int]:
 # --- confirmation by the evaluator ---------------------------------------------------------------
 
 
+def grown(model: Model, start: Structure, sort: Sort, more: int) -> Structure:
+    """Return an initial state with `more` values of an ordered sort, whose owners take turns."""
+    size, owner = len(start.carriers[sort]), model.owners.get(sort)
+    for name in element_names(model, sort, size + more)[size:]:
+        node = None
+        if owner is not None:
+            nodes = list(start.carriers[owner.result])
+            last = start.functions[owner][start.carriers[sort][-1],]
+            node = nodes[(nodes.index(last) + 1) % len(nodes)]
+        start = extend(model, start, sort, name, owner=node)
+    return start
+
+
 class _Run:
     """Repetitions of a cycle that shifts `times` times, in an instance with enough values."""
 
-    def __init__(self, instance: Instance, shift: _Shift, times: int) -> None:
+    def __init__(self, instance: Instance, shift: Shift, times: int) -> None:
         self._instance, self._shift, self._times = instance, shift, times
         model, start = instance.asked.model, instance.start
         reach = max(sum(p.sort in shift.moves for p in a.parameters) for a in model.actions)
         self._last = reach + 1
         for sort, (_, distance) in shift.moves.items():
-            size, owner = len(start.carriers[sort]), model.owners.get(sort)
-            more = ((self._last + 1) * times + reach) * distance
-            for name in element_names(model, sort, size + more)[size:]:
-                like = start.carriers[sort][-distance]
-                node = None if owner is None else start.functions[owner][like,]
-                start = extend(model, start, sort, name, owner=node)
+            start = grown(model, start, sort, ((self._last + 1) * times + reach) * distance)
         self.start = start
 
     def shifted(self, step: Taken, times: int) -> Taken:
@@ -338,7 +359,8 @@ class _Run:
             states.append(taken[1])
         look, evaluator = asked.model.actions[-1], machine(asked.model)
         looks = (evaluator.apply(look, state, {}) for state in states[len(prefix) :])
-        if any(row in state.relations[asked.after] for state in looks):
+        reached = [row in state.relations[asked.after] for state in looks]
+        if all(reached[-len(cycle) :]) if asked.always else any(reached):
             return False
         last, times = states[-len(cycle) - 1 :], self._last * self._times
         lowered = [self._lowered(state, times) for state in last]
@@ -397,6 +419,13 @@ class _Run:
             again = _rows(states, sent)
             if any(self._down(event.columns, r, self._last * self._times) is None for r in again):
                 return False
+            for row in _rows(states, took) - again if event.finite else ():
+                places = (
+                    self.start.carriers[s].index(v) if s in self._shift.moves else 0
+                    for s, v in zip(event.columns, row, strict=True)
+                )
+                if not any(map(self._shift.is_moved, event.columns, places)):
+                    return False
             if any((row in again) != event.awaited for row in always - _rows(states, took)):
                 return False
         return True

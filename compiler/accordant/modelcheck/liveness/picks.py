@@ -15,7 +15,7 @@ from accordant.finite.bounds import interval, is_determined
 from accordant.finite.evaluate import carrier
 from accordant.finite.priority import event_inputs
 from accordant.finite.structure import Structure
-from accordant.model.forms import instantiate
+from accordant.model.forms import instantiate, transform
 from accordant.model.operations import contains, length, sliced
 from accordant.model.sorts import EnumSort
 from accordant.model.system import Action, Choice, Model
@@ -65,6 +65,16 @@ def other_pick(action: Action, fresh: bool = True) -> Term:
     above = [v for v in _picked(action) if v in action.fresh] if fresh else []
     cases = [_earlier(taker, of_sets, ()) for taker in action.takers]
     return disjunction((*cases, _earlier(action, above, of_sets)))
+
+
+def greater_pick(model: Model, action: Action) -> Term:
+    """Return that a step picks a greater value of an ordered type than it has to."""
+    of_sets = [v for v in _picked(action) if v not in action.fresh]
+    above = [v for v in _picked(action) if v in action.fresh and v.sort in model.orders]
+    less = {_order(sort): symbol for sort, symbol in model.orders.items()}
+    return transform(
+        _earlier(action, above, of_sets), lambda a: Apply(less.get(a.symbol, a.symbol), a.arguments)
+    )
 
 
 def _earlier(action: Action, picked: Sequence[Var], fixed: Sequence[Var]) -> Term:

@@ -118,7 +118,23 @@ class StateGraph:
             self._targets.append(targets)
             self._by.append(by)
         can = [mark.can for mark in self._marks]
-        self.graph = Graph(self._labels.awaited, list(self._kinds), can, self._targets, self._by)
+        awaited, finite = self._labels.awaited, self._labels.finite
+        self.graph = Graph(awaited, list(self._kinds), can, self._targets, self._by, finite)
+
+    def failing(self, row: int) -> Graph:
+        """Return the graph whose fair cycles among the pending states refute a row.
+
+        If the goal has to last, a further awaited event is enabled where it holds.
+        """
+        if not self._labels.always:
+            return self.graph
+        marks, bit = self.marks, self._labels.events
+        can = _View(len(marks), lambda s: marks[s].can | (marks[s].after >> row & 1) << bit)
+        return replace(self.graph, awaited=self.graph.awaited | 1 << bit, can=can)
+
+    def number(self, bits: int) -> int | None:
+        """Return the number of a state, if it is known."""
+        return self._numbers.get(bits)
 
     def path_to(self, state: int) -> list[Step]:
         """Return a shortest path from the initial state."""
@@ -132,14 +148,15 @@ class StateGraph:
     def pending(self, row: int) -> dict[int, Step | None]:
         """Return the expanded states that follow the premise without the goal, nearest first.
 
-        Each comes with the step that leads to it, or None if the premise holds there.
+        Each comes with the step that leads to it, or None if the premise holds there. A goal that
+        has to last does not end them.
         """
         reached: dict[int, Step | None] = {}
         begins: dict[int, list[tuple[int, Step | None]]] = {}  # by depth
         depths, waits = list[int](), bytearray(len(self.states))
         for state, mark in enumerate(self.marks):
             depths.append(depths[self.parents[state]] + 1 if state else 0)
-            waits[state] = not mark.after >> row & 1
+            waits[state] = self._labels.always or not mark.after >> row & 1
             if waits[state] and mark.before >> row & 1:
                 begins.setdefault(depths[state], []).append((state, None))
         depth, level = 0, list[tuple[int, Step | None]]()
@@ -158,7 +175,8 @@ class StateGraph:
         due = [mark for mark in marks if mark.before >> row & 1]
         later = (marks[t] for s in pending for t in self.graph.targets[s] if t < len(marks))
         comes = any(mark.after >> row & 1 for mark in (*due, *later))
-        fair, missing = fair_part(self.graph, pending, self.graph.can) is not None, 0
+        graph = self.failing(row)
+        fair, missing = fair_part(graph, pending, graph.can) is not None, 0
         for state in pending:
             missing |= marks[state].can & ~marks[state].here
         return Cycles(bool(due), comes, fair, missing)
@@ -204,7 +222,12 @@ class CompiledGraph(StateGraph):
             _View(expanded, lambda s: mark(marked[s]).can),
             _View(expanded, lambda s: column("targets")[ends[s] : ends[s + 1]]),
             _View(expanded, lambda s: column("by")[ends[s] : ends[s + 1]]),
+            self._labels.finite,
         )
+
+    def number(self, bits: int) -> int | None:
+        """See `StateGraph`."""
+        return self._native.number(bits)
 
     def search(self, row: int) -> Cycles:
         """See `StateGraph`."""

@@ -231,7 +231,7 @@ def _liveness(document: Verification, rule: str, one: ModelChecked) -> Outcome:
             details = details.removesuffix(f"\n\n{one.lasso.text}")
     elif one.status == "holds":
         message = f"holds in these instances; not a proof for every number of nodes{gaps([one])}"
-        details = "\n".join((*map(seen, one.instances), *map(skipped, one.skipped)))
+        details = "\n".join((*map(seen, one.instances), *map(skipped, one.skipped), *one.assumes))
     else:
         message = f"{name} is not decided: {one.reason}"
         details = "" if one.next is None else f"next: {one.next}"

@@ -136,7 +136,7 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
     for group, goal in _in_instances(data):
         yield Claim(
             group=group,
-            name=" without ".join([goal.name, *_given(", ".join(goal.without))]),
+            name=goal.title,
             tone=tone_of(goal.status),
             verdict=goal.status,
             remarks=(

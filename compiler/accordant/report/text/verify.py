@@ -145,7 +145,7 @@ def _model_checked(one: ModelChecked) -> Iterator[str]:
         name, words = f"{one.name}: {one.object}", linearizability_text(one) + _under(one.rests_on)
         remarks = one.remarks
     else:
-        name = f"{one.name} without {', '.join(one.without)}" if one.without else one.name
+        name = one.title
         words = one.status if one.reason is None else f"{one.status}: {one.reason}"
         if one.status == "holds":
             words = "holds in these instances; not a proof for every number of nodes"

@@ -1,0 +1,68 @@
+"""What an `eventually` assumes, and why nothing moves in a stall on a stable network."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from accordant.describe.executions import describe_steps
+from accordant.describe.links import never_resent
+from accordant.model.system import Eventuality, Model, Received, TimedOut
+from accordant.verdict import Reachable
+
+
+def _listed(names: Iterable[str]) -> str:
+    *others, last = dict.fromkeys(names)
+    return f"{', '.join(others)} and {last}" if others else last
+
+
+def assumed(model: Model, claim: Eventuality) -> Iterator[str]:
+    """Yield what a claim that holds assumes beyond ordinary fairness, and how it is bounded."""
+    requests = {request.name for request in model.requests}
+    for name in claim.fair:
+        if name in requests:
+            yield f"assumes that a node which keeps accepting `{name}` gets that request"
+        else:
+            yield f"assumes that `{name}` gets each answer if it is asked again and again"
+    if not claim.stable:
+        return
+    from accordant.modelcheck.liveness.stable.phases import echoing
+
+    yield "assumes a stable network: faults end, messages precede timeouts, timers keep delays"
+    yield "a stable network hides livelocks in which two timers always fire together"
+    fresh = (v.sort for action in model.actions for v in action.fresh)
+    if raised := [sort.name for sort in fresh if sort != model.positions]:
+        yield f"sizes bound {_listed(raised)} until it is stable; then steps take the next value"
+    if echoes := sorted(echoing(model)):
+        yield f"endless exchanges are sought from at most one older {' or '.join(echoes)}"
+
+
+def why_stalled(model: Model, found: Reachable) -> str:
+    """Return one sentence on what keeps a stable execution from its goal."""
+    endless, steps = found.endless, found.trace.steps
+    assert endless is not None
+    if (one := endless.faster) is not None:
+        own, rival, shorter = (f"{a} to {b}" for a, b in (one.delay, one.rival_delay, one.shorter))
+        return (
+            f"the delays are the cause: `{one.rival}` ({rival}) can keep firing before "
+            f"`{one.timer}` ({own}), and with `{one.timer} after {shorter}` this stall is gone"
+        )
+    cycle = list(zip(steps, describe_steps(model, found.trace), strict=True))[endless.again :]
+    triggers = [step.action.trigger for step, _ in cycle]
+    messages = [f"`{one.message}`" for one in triggers if isinstance(one, Received)]
+    if cycle and len(messages) == len(cycle):
+        return f"nodes send each other {_listed(messages)} forever, so no time passes"
+    reasons = []
+    if lost := never_resent(model, found):
+        reasons.append(f"nothing resends {_listed(f'`{name}`' for name in lost)}")
+    ignored: dict[str, list[str]] = {}
+    for trigger, (_, text) in zip(triggers, cycle, strict=True):
+        if isinstance(trigger, Received | TimedOut) and "ignored" in text.choices:
+            name = trigger.message if isinstance(trigger, Received) else f"timeout {trigger.timer}"
+            ignored.setdefault(text.node, []).append(f"`{name}`")
+    reasons += (f"{node} keeps ignoring {_listed(names)}" for node, names in ignored.items())
+    if not cycle:
+        reasons.append("no timer has to fire" if lost else "no message or timeout is due")
+    elif not reasons:
+        causes = (text.what.removeprefix("on ") for _, text in cycle if text.sender is None)
+        reasons.append(f"each {_listed(causes)} only leads back to where it began")
+    return f"nothing moves because {', and '.join(reasons)}"

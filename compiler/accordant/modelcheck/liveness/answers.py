@@ -1,0 +1,103 @@
+"""Fair questions: asked infinitely often with the same arguments, they get each answer so often.
+
+For each answer, a step says whether it `asked` the question, and whether that answer was `given`. A
+question is also asked by a handler that then declines its event, so that a later one takes it or it
+is ignored. The model has no record of that, so such a step counts as given every answer on which
+the handler declines: a cycle can take turns with them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from accordant.finite.priority import event_inputs, event_key
+from accordant.model.forms import numbered, rename
+from accordant.model.system import Action, Elements, Model
+from accordant.model.term import (
+    Apply,
+    Sort,
+    Term,
+    Var,
+    conjunction,
+    disjunction,
+    equal,
+    exists,
+    free_among,
+    implication,
+    negation,
+)
+from accordant.modelcheck.liveness.links import channels, ignoring, link_of
+
+
+class Answer(NamedTuple):
+    """What a step says of a `row`: a node, the arguments of a question, and an answer."""
+
+    name: str
+    row: tuple[Var, ...]
+    asked: Term
+    given: Term
+
+    @property
+    def columns(self) -> tuple[Sort, ...]:
+        """The sorts of the row."""
+        return tuple(variable.sort for variable in self.row)
+
+
+def with_refusals(model: Model, fair: Collection[str]) -> Model:
+    """Return the model with steps that ignore a message on default links after a fair question."""
+    refusals = (
+        ignoring(model, handlers, lambda h, row: Apply(h, tuple(row[: len(h.arguments)])))
+        for handlers in channels(model).values()
+        if link_of(model, handlers[0]) is None
+        if any(question.name in fair for one in handlers for question in one.questions)
+    )
+    return replace(model, actions=(*model.actions, *refusals))
+
+
+def answered(actions: Sequence[Action], action: Action, fair: Collection[str]) -> Iterator[Answer]:
+    """Yield what the steps of one of the `actions` say of each fair question."""
+    if not fair:
+        return
+    event = (action.role, event_key(action))
+    handlers = [a for a in actions[: actions.index(action) + 1] if (a.role, event_key(a)) == event]
+    for name in fair:
+        found = [one for handler in handlers for one in _answers(handler, action, name)]
+        if found:
+            asked, given = disjunction(o.asked for o in found), disjunction(o.given for o in found)
+            yield found[0]._replace(asked=asked, given=given)
+
+
+def _answers(handler: Action, action: Action, name: str) -> Iterator[Answer]:
+    own = dict(
+        zip(
+            (handler.node, *event_inputs(handler)),
+            (action.node, *event_inputs(action)),
+            strict=True,
+        )
+    )
+
+    def outside(body: Term) -> Term:
+        """Return that a formula holds for some parameters of the handler, with this event."""
+        for content in reversed(handler.contents):
+            if free_among(content.variables, body):
+                defined = implication(exists(content.variables, content.formula), content.formula)
+                body = conjunction((defined if content.value is None else content.formula, body))
+        hidden = free_among((p for p in handler.parameters if p not in own), body)
+        body = exists([p for p in handler.parameters if p in hidden], body)
+        return rename(body, numbered(f"asking {name}."), own)
+
+    for question in (one for one in handler.questions if one.name == name):
+        (answer,) = next(c.variables for c in handler.choices if (c.kind, c.name) == ("ask", name))
+        flat = (
+            term for field in question.fields if not isinstance(field, Elements) for term in field
+        )
+        terms = (handler.node, *flat, answer)
+        row = tuple(Var(f"asked {number}", term.sort) for number, term in enumerate(terms))
+        asked = conjunction((question.condition, *map(equal, row, terms[:-1])))
+        given = equal(row[-1], answer)
+        if handler is not action:
+            asked, given = outside(asked), negation(outside(conjunction((given, handler.guard))))
+        yield Answer(f"{action.role}.ask {name}", row, asked, conjunction((asked, given)))

@@ -1,0 +1,60 @@
+"""A lasso of a labelled model as a counterexample in the model itself."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import compress, islice
+
+from msgspec.structs import replace
+
+from accordant.finite.naming import Naming
+from accordant.finite.structure import Row, Structure
+from accordant.finite.unbounded import Unbounded
+from accordant.model.system import Eventuality, Model
+from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.links import DEAFENING
+from accordant.modelcheck.scope import Scope
+from accordant.verdict import Endless, Reachable, Step, Unknown
+
+
+def refutation(
+    model: Model,
+    claim: Eventuality,
+    instance: Instance,
+    scope: Scope,
+    row: Row,
+    steps: Sequence[Step],
+    endless: Endless,
+    start: Structure | None = None,
+) -> Reachable | Unknown:
+    """Return the counterexample, if it violates the claim whatever further values there are.
+
+    On a stable network, the premise may hold before `endless.since`.
+    """
+    shown = [step.action.handler != DEAFENING for step in steps]
+    trace = instance.trace(model, compress(steps, shown), start)
+    since, again = sum(shown[: endless.since]), sum(shown[: endless.again])
+    sizes, states = scope.describe(model), trace.states
+    before = Unbounded(model, claim.before, claim.variables)
+    after = Unbounded(model, claim.after, claim.variables)
+    fails = [after(state, *row) is False for state in states]
+    candidates = range(since + 1) if endless.stable else (since,)
+    due = (
+        number
+        for number in candidates
+        if before(states[number], *row)
+        if (any(fails[again:]) if claim.always else all(fails[number:]))
+    )
+    if (first := next(due, None)) is None:
+        return Unknown(f"the result depends on values outside the instance, with {sizes}")
+    naming = Naming.of(model, states[first], named=True)
+    columns = map(naming, (variable.sort for variable in claim.variables), row)
+    values = tuple((name, _written([*islice(columns, count)])) for name, count in claim.names)
+    endless = replace(endless, since=first, again=again, values=values)
+    trace = replace(trace, parameters=scope.parameters)
+    return Reachable(claim.name, trace, instance.describe(sizes), endless)
+
+
+def _written(texts: Sequence[str]) -> str:
+    """Return a value as it is shown, given by its columns."""
+    return texts[0] if len(texts) == 1 else f"({', '.join(texts)})"

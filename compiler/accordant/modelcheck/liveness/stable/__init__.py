@@ -1,0 +1,1 @@
+"""`eventually … when stable`, as docs/model-checking.md defines it."""

@@ -1,0 +1,260 @@
+"""The verdict on an `eventually … when stable` in small instances.
+
+The size of an ordered type bounds the values that are used before the network is stable. Afterwards
+there are further ones, and `gaps` keeps them from running out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace as changed
+
+from msgspec.structs import replace
+
+from accordant.deadline import Deadline
+from accordant.finite.structure import Row, Structure
+from accordant.model.system import Eventuality, Model, TimedOut
+from accordant.model.term import TRUE
+from accordant.modelcheck.liveness.fairness import FULL, labelled
+from accordant.modelcheck.liveness.instances import Survey, Verdict
+from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.lasso import refutation
+from accordant.modelcheck.liveness.livelock import grown, raised_sorts, shiftable
+from accordant.modelcheck.liveness.stable.gaps import Gaps, period, reach
+from accordant.modelcheck.liveness.stable.phases import (
+    CROWDED,
+    ENTRY,
+    SUFFIX,
+    Phases,
+    early,
+    echoing,
+    timer_event,
+)
+from accordant.modelcheck.liveness.stable.search import Search, Stall
+from accordant.modelcheck.replay import ReplayError, take
+from accordant.modelcheck.scope import Scope
+from accordant.native.build import TooLarge
+from accordant.verdict import Endless, Explored, Faster, Reachable, Skipped, Step, Unknown
+
+_FURTHER = (3, 7)
+"""Periods of further values beside a window: at first, and if they were not enough."""
+
+_GROWTH = 10
+"""By this factor, at least, an instance is expected to grow with further early values."""
+
+_REPETITIONS = 3
+"""How often the evaluator takes a cycle, with ever greater values."""
+
+_LOST = Unknown(
+    "it reads the pending copies of a message that can be lost, and a lost copy stays pending; "
+    "declare the message `reliable`, or state the goal without `pending`"
+)
+
+
+class StableNetwork(Survey):
+    """The check of one claim in all small instances."""
+
+    factor = 100  # a search costs more than the states do
+
+    def __init__(
+        self,
+        model: Model,
+        claim: Eventuality,
+        deadline: Deadline,
+        states: int,
+        sizes: Mapping[str, int],
+    ) -> None:
+        plain = labelled(model, claim)
+        self._claim, self._raised = claim, raised_sorts(plain)
+        self._reaches = {sort: reach(model, claim, sort) for sort in shiftable(plain)}
+        self._phases = Phases(model, claim, self._raised)
+        super().__init__(model, self._phases.labelled(), deadline, states, sizes)
+        assuming = {
+            (action.node.sort, action.trigger.timer)
+            for action in model.actions
+            if isinstance(action.trigger, TimedOut) and action.assumption != TRUE
+        }
+        self._timers = {
+            timer_event(model, claim, timer.role, timer.name): timer
+            for timer in model.timers
+            if timer.name not in claim.without and (timer.role, timer.name) not in assuming
+        }
+        self._further = _FURTHER[0]
+        self._due, self._stable, self._comes = set[Scope](), set[Scope](), False
+
+    def verdict(self) -> Verdict:
+        """See `Survey`."""
+        return _LOST if self._phases.hides_loss else super().verdict()
+
+    def plan(self) -> Iterator[tuple[bool, Scope]]:
+        """Yield the instances of `Survey`, with the ordered values of each for every owner."""
+        seen = set()
+        for needed, scope in super().plan():
+            for sort in (sort for sort in self._raised if sort.name not in self.sizes):
+                owners = period(self.model, sort, lambda role, own=scope: own.size(role.name))
+                scope = scope.resized(sort.name, 1 + (scope.size(sort.name) - 1) * owners)
+            if scope not in seen:
+                seen.add(scope)
+                yield needed, scope
+
+    def prepared(self, start: Structure) -> Structure:
+        """Return an initial state whose own ordered values are the early ones."""
+        own = {early(sort): frozenset((v,) for v in start.carriers[sort]) for sort in self._raised}
+        for sort in self._raised:
+            owners = period(self.model, sort, lambda role, own=start: len(own.carriers[role]))
+            more = (self._further + self._reaches.get(sort, 0)) * owners
+            start = grown(self.model, start, sort, more)
+        return changed(start, relations={**start.relations, **own})
+
+    def scope(
+        self, scope: Scope, needed: bool, until_open: bool = False
+    ) -> Explored | Skipped | Reachable | Unknown:
+        """Check an instance; again with more values if they run out."""
+        fewer = (one for own, one in self.explored.items() if self.nodes(own) == self.nodes(scope))
+        if (
+            not needed
+            and (most := max((one.states for one in fewer), default=0)) * _GROWTH > self.states
+        ):
+            return Skipped(scope.describe(self.model), f"{most:,} states with fewer values already")
+        for self._further in _FURTHER:
+            self.open.discard(scope)
+            try:
+                found = super().scope(scope, needed)
+            except TooLarge as error:
+                return Skipped(scope.describe(self.model), str(error), self.states)
+            lacks = found.lacks if isinstance(found, Explored) and scope in self.open else ()
+            if not any(sort.name in lacks for sort in self._raised):
+                break
+        return found
+
+    def check(
+        self, instance: Instance, scope: Scope, needed: bool
+    ) -> Reachable | Unknown | set[str]:
+        """See `Survey`."""
+        marks, entry = instance.space.marks, instance.rows_of(ENTRY.symbol("can"))
+        entries = [state for state, mark in enumerate(marks) if mark.can & entry]
+        gaps, lacks, kinds = Gaps(instance, self._reaches), set[str](), set(marks)
+        self._stable |= {scope} if entries else set()
+        for row in instance.rows():
+            number = instance.row_number(row)
+            search = Search(
+                instance, entries, number, gaps, self._timers, self.states, self.deadline
+            )
+            stall = search.standstill() or (search.exchange() if echoing(self.model) else None)
+            if stall := stall or search.livelock():
+                return self._refuted(instance, scope, row, stall, _faster(search, stall))
+            goals = {mark.after >> number & 1 for mark in kinds if mark.before >> number & 1}
+            self._due |= {scope} if goals else set()
+            self.tested |= {scope} if 0 in goals else set()
+            self._comes |= search.comes if search.roots else 1 in goals
+            if instance.space.complete and (missing := search.lacking(optional=True)) is not None:
+                every = len(self._reaches) < len(self._raised)
+                if (required := missing if every else search.lacking(optional=False)) is not None:
+                    self.open.add(scope)
+                lacks |= self._lacks(instance, missing if required is None else required)
+        return lacks
+
+    def _lacks(self, instance: Instance, missing: int) -> set[str]:
+        if missing & instance.rows_of(CROWDED.symbol("can")):
+            return {"copy of a message in flight"}
+        positions = self.model.positions
+        if positions is not None and missing & instance.rows_of(FULL.symbol("can")):
+            return {positions.name}
+        return instance.lacking(missing) if missing else {sort.name for sort in self._reaches}
+
+    def conclude(self) -> Unknown | None:
+        """See `Survey`."""
+        if self._stable.isdisjoint(self.explored):
+            return self.untested("the network never becomes stable: some node cannot come up")
+        if self._due.isdisjoint(self.explored):
+            return self.untested("the premise never holds")
+        if self.tested.isdisjoint(self.explored):
+            return self.untested("the goal already holds wherever the premise does")
+        decided = {self.nodes(scope) for scope in self.deciding}
+        required = {self.nodes(scope) for scope in self.required}
+        for scope, explored in self.explored.items():
+            nodes = self.nodes(scope)
+            if scope in self.open and nodes not in decided and (nodes in required or not decided):
+                return Unknown(
+                    f"with {explored.sizes}, a stable execution needs another "
+                    f"{' or '.join(explored.lacks)} before it reaches the goal, "
+                    "so it may be a livelock"
+                )
+        return None if self._comes else self.untested("no stable execution reaches the goal")
+
+    def _refuted(
+        self, instance: Instance, scope: Scope, row: Row, stall: Stall, faster: Faster | None
+    ) -> Reachable | Unknown:
+        """Return the lasso of a stall, once the evaluator has repeated its cycle."""
+        prefix = _shortened(instance, [*map(instance.step, instance.space.path_to(stall.entry))])
+        values = {sort: list(range(instance.layout.size(sort))) for sort in self._reaches}
+        evaluated = {move: instance.step(move.step) for move in (*stall.stem, *stall.cycle)}
+        moves = (*stall.stem, *stall.cycle * _REPETITIONS)
+        start = instance.start
+        for sort in values:
+            more = sum(gap.period for move in moves for gap in move.narrowings if gap.sort == sort)
+            start = grown(instance.asked.model, start, sort, more)
+        steps = list(prefix)
+        for move in moves:  # `values` has the true index of each value of the narrowed state
+            step, places = evaluated[move], instance.layout.places
+            arguments = {
+                v: start.carriers[v.sort][values[v.sort][places[v.sort][x]]]
+                if v.sort in values
+                else x
+                for v, x in step.arguments.items()
+            }
+            steps.append(Step(step.action, arguments))
+            for sort, low, high, turn in move.narrowings:
+                old = values[sort]
+                gap = range(old[low - 1] + 1, old[low - 1] + 1 + high - turn - low)
+                values[sort] = [
+                    *old[:low],
+                    *gap,
+                    *old[high:],
+                    *range(old[-1] + 1, old[-1] + 1 + turn),
+                ]
+        if _end(instance, start, steps) is None:
+            raise ReplayError(f"the cycle that refutes {self._claim.name} does not repeat")
+        again = len(prefix) + len(stall.stem)
+        shown = [
+            Step(replace(step.action, name=step.action.name.removesuffix(SUFFIX)), step.arguments)
+            for step in steps[: again + len(stall.cycle)]
+        ]
+        raised = dict.fromkeys(gap.sort.name for move in stall.cycle for gap in move.narrowings)
+        endless = Endless(again, again, raised=tuple(raised), stable=True, faster=faster)
+        return refutation(self.model, self._claim, instance, scope, row, shown, endless, start)
+
+
+def _end(instance: Instance, state: Structure, steps: Sequence[Step]) -> Structure | None:
+    """Return the state after some steps; None if generated code would not take one of them."""
+    for step in steps:
+        taken = take(instance.asked.model, state, step)
+        if taken is None or instance.rivals.take(state, step.action, taken[0].arguments):
+            return None
+        state = instance.unlabelled(taken[1])
+    return state
+
+
+def _shortened(instance: Instance, steps: list[Step]) -> list[Step]:
+    """Return a path to an entry without the steps that it does not need."""
+    goal = _end(instance, instance.start, steps)
+    assert goal is not None
+    for number in reversed(range(len(steps))):
+        fewer = [*steps[:number], *steps[number + 1 :]]
+        end = _end(instance, instance.start, fewer)
+        if end is not None and instance.layout.key(end) == instance.layout.key(goal):
+            steps = fewer
+    return steps
+
+
+def _faster(search: Search, stall: Stall) -> Faster | None:
+    """Return a timer with which there would be no stall, were it much faster than the others."""
+    for timer in stall.timers:
+        others = [other for other in stall.timers if other != timer]
+        if not others:
+            break
+        rival = min(others, key=lambda other: other.delay)
+        high = min(rival.delay[0], timer.delay[1]) // 5
+        if high and search.livelock({timer: ((high + 1) // 2, high)}) is None:
+            return Faster(timer.name, timer.delay, rival.name, rival.delay, ((high + 1) // 2, high))
+    return None

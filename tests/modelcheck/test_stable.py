@@ -1,0 +1,347 @@
+"""`when stable`, `leads to always` and `with fair` in small instances."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import product
+from pathlib import Path
+
+import pytest
+from accordant.describe.links import _received
+from accordant.describe.stalls import why_stalled
+from accordant.finite.successors import machine
+from accordant.model.system import Crashed, Model, Received
+from accordant.model.term import Sort
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.dead_variables import without_dead_values
+from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.liveness.stable import zones
+from accordant.verdict import Possible, Reachable, Unknown
+
+from tests.compiling import model_of
+
+SPECS = Path(__file__).parent / "liveness"
+
+
+def outcome(text: str, **sizes: int) -> str:
+    """Return `holds`, the reason of an unknown, or that of a stall."""
+    model = model_of(f"protocol P\n{text}" if "protocol" not in text else text)
+    (claim,) = model.eventualities
+    verdict = confirmed(model, decide(model, claim, 3600, sizes=sizes).verdict)
+    if isinstance(verdict, Possible):
+        return "holds"
+    if isinstance(verdict, Unknown):
+        return f"unknown: {verdict.reason}"
+    if not claim.stable:
+        return "refuted"
+    check_deliveries(model, verdict)
+    return f"refuted: {why_stalled(model, verdict)}"
+
+
+def check_deliveries(model: Model, found: Reachable) -> None:
+    """A cycle with timeouts delivers each send to a running node once, before the next timeout."""
+    assert found.endless is not None
+    trace, again = found.trace, found.endless.again
+    cycle = list(zip(trace.steps, trace.states, strict=False))[again:]
+    if all(isinstance(step.action.trigger, Received) for step, _ in cycle):
+        return
+    stopped = {s.arguments[s.action.node] for s in trace.steps if s.action.trigger == Crashed(True)}
+    flying, silent = Counter[object](), model.eventualities[0].without
+    for step, state in cycle:
+        action, arguments = step.action, step.arguments
+        node = arguments[action.node]
+        if isinstance(trigger := action.trigger, Received):
+            copy = (arguments[trigger.sender], node, _received(model, trigger, arguments))
+            assert flying[copy] > 0
+            flying[copy] -= 1
+        else:
+            assert not +flying
+            assert not isinstance(trigger, Crashed)
+        for sends in machine(model).effects(action):
+            to = sends.effect.receiver
+            if to is not None and (to if isinstance(to, Sort) else to.sort).name not in silent:
+                sent = sends(state, tuple(arguments[p] for p in action.parameters))
+                flying.update(
+                    (node, n, (sends.effect.name, f)) for f, n in sent if n not in stopped
+                )
+    assert not +flying
+
+
+def edited(text: str, *edits: tuple[str, str]) -> str:
+    for old, new in edits:
+        assert old in text
+        text = text.replace(old, new)
+    return text
+
+
+RETRY = """
+counter Round
+message Ping(r: Round)
+message Pong(r: Round)
+role Client single never crashes:
+    round: Round
+    done: bool
+    timer retry
+    on start: arm retry
+    on timeout retry:
+        round += 1
+        send Ping(round) to Server
+        arm retry
+    on Pong(r) when r = round: done := true
+role Server single never crashes:
+    on Ping(r): reply Pong(r)
+eventually answered when stable: true leads to Client.done
+"""
+ONCE = ("Server\n        arm retry", "Server")
+LINKS = "\nnetwork {}\ncounter"
+
+WATCH = """
+message Beat
+role Primary single never crashes:
+    timer beat after 50 to 60
+    on start: arm beat
+    on timeout beat:
+        send Beat to Watcher
+        arm beat
+role Watcher single never crashes:
+    suspects: bool
+    timer silence after 150 to 300
+    on start: arm silence
+    on Beat:
+        suspects := false
+        arm silence
+    on timeout silence: suspects := true
+eventually trusted when stable: true leads to always not Watcher.suspects
+"""
+
+CHAIN = """
+role Node single never crashes:
+    done: bool
+    timer first after 100 to 110
+    timer second after 100 to 110
+    timer watchdog after 150 to 200
+    procedure begin():
+        arm first
+        disarm second
+        arm watchdog
+    on start: begin()
+    on timeout watchdog: begin()
+    on timeout first: arm second
+    on timeout second: done := true
+eventually finishes when stable: true leads to Node.done
+"""
+
+ECHO = """
+message Ping
+message Pong
+role A single never crashes:
+    done: bool
+    timer late
+    on start:
+        send Ping to B
+        arm late
+    on Pong: reply Ping
+    on timeout late: done := true
+role B single never crashes:
+    on Ping: reply Pong
+eventually finishes when stable: true leads to A.done
+"""
+
+COUNT = """
+message Ack
+enum Seen: Zero, One, Two, More
+role Node single never crashes:
+    seen: Seen = Zero
+    done: bool
+    timer again
+    on start: arm again
+    on timeout again:
+        if seen = Two: done := true
+        seen := Zero
+        send Ack to self
+        send Ack to self
+        arm again
+    on Ack: seen := One if seen = Zero else (Two if seen = One else More)
+eventually counts when stable: true leads to Node.done
+"""
+TWICE = "send Ack to self\n        send Ack to self"
+
+CLIENT = """
+request Release
+ask ready(): bool
+message Go
+role Node single never crashes:
+    released: bool
+    done: bool
+    timer again
+    on start: arm again
+    on request Release: released := true
+    on timeout again:
+        send Go to self
+        arm again
+    on Go when released:
+        if ask ready(): done := true
+eventually finishes with fair Release, ready: true leads to Node.done
+"""
+GUARD = ("released:\n        if ask ready(): done", "released and ask ready(): done")
+SECOND = ("eventually", "    on Go: pass\neventually")
+STABLE = ("finishes", "finishes when stable")
+PLAIN = (" when stable", "")
+DUPLICATES = (SPECS / "endless_duplicates.accord").read_text("utf-8")
+
+CASES = {
+    "growing rounds": (RETRY, "holds"),
+    "sent once": (edited(RETRY, ONCE), "refuted: nothing moves because nothing resends `Ping`"),
+    "reliable": (edited(RETRY, ONCE, ("\ncounter", LINKS.format("reliable"))), "holds"),
+    "fifo": (edited(RETRY, ONCE, ("\ncounter", LINKS.format("fifo"))), "holds"),
+    "lossy copies": (edited(RETRY, ONCE, ("\ncounter", LINKS.format("at most once"))), "refuted"),
+    "ignored": (edited(RETRY, ("r = round", "r > round")), "c1 keeps ignoring `Pong`"),
+    "silent role": (edited(RETRY, ("stable", "stable without Server")), "refuted"),
+    "silent timer": (edited(RETRY, ("stable", "stable without retry")), "refuted"),
+    "stopped": (edited(RETRY, ("Server single never crashes", "Server single stops")), "refuted"),
+    "timer lost": (edited(RETRY, ("Client single never crashes", "Client single")), "refuted"),
+    "no premise": (edited(RETRY, ("true leads", "false leads")), "premise never holds"),
+    "no start": (
+        edited(RETRY, ("on start: arm", "on start:\n        assume done\n        arm")),
+        "never becomes stable",
+    ),
+    "no delivery": (
+        edited(
+            RETRY, ("on Ping(r): reply", "on Ping(r):\n        assume Client.done\n        reply")
+        ),
+        "unknown",
+    ),
+    "heartbeat": (WATCH, "holds"),
+    "slow heartbeat": (edited(WATCH, ("50 to 60", "100 to 200")), "the delays are the cause"),
+    "tie": (edited(WATCH, ("50 to 60", "50 to 150")), "the delays are the cause"),
+    "any delay": (edited(WATCH, ("stable", "stable without silence")), "refuted"),
+    "unstable": (edited(WATCH, PLAIN), "refuted"),
+    "once is enough": (
+        edited(WATCH, PLAIN, ("true leads to always", "Watcher.suspects leads to")),
+        "holds",
+    ),
+    "lasting": (edited(CLIENT, ("leads to", "leads to always")), "holds"),
+    "delays add up": (CHAIN, "refuted"),
+    "race can be won": (edited(CHAIN, ("150 to 200", "150 to 201")), "holds"),
+    "fixed delay wins": (edited(CHAIN, ("150 to 200", "205 to 205")), "refuted"),
+    "long enough": (edited(CHAIN, ("150 to 200", "221 to 221")), "holds"),
+    "exchange": (ECHO, "forever, so no time passes"),
+    "exchange on fifo": ("network fifo" + ECHO, "forever, so no time passes"),
+    "two copies": (COUNT, "holds"),
+    "one copy": (edited(COUNT, (TWICE, "send Ack to self")), "refuted"),
+    "copies of a loop": (edited(COUNT, (TWICE, "for x in {One, Two}: send Ack to self")), "holds"),
+    "three copies": (
+        edited(COUNT, (TWICE, "for x in {Zero, One, Two}: send Ack to self")),
+        "refuted",
+    ),
+    "many copies": (edited(COUNT, (TWICE, "for x in Seen: send Ack to self")), "another copy"),
+    "fair": (CLIENT, "holds"),
+    "unfair request": (edited(CLIENT, ("Release, ready", "ready")), "refuted"),
+    "unfair question": (edited(CLIENT, ("Release, ready", "Release")), "refuted"),
+    "fair guard": (edited(CLIENT, GUARD), "holds"),
+    "fair guard with rival": (edited(CLIENT, GUARD, SECOND), "holds"),
+    "stable and fair": (edited(CLIENT, STABLE), "holds"),
+    "stable, fair guard": (edited(CLIENT, STABLE, GUARD), "holds"),
+    "stable, unfair request": (edited(CLIENT, STABLE, ("Release, ready", "ready")), "refuted"),
+    "stable, unfair guard": (edited(CLIENT, STABLE, GUARD, (", ready", "")), "ignoring `Go`"),
+    "duplicates end": (DUPLICATES, "holds"),
+    "reliable duplicates end": (
+        edited(DUPLICATES, ("message Beat", "message Beat reliable")),
+        "holds",
+    ),
+    "resent": (edited(WATCH, PLAIN, ("true leads to always not", "true leads to")), "refuted"),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_verdict(case: str) -> None:
+    text, expected = CASES[case]
+    found = outcome(text, **({"Round": 2} if "Round" in text else {}))
+    assert found == "holds" if expected == "holds" else expected in found
+
+
+PREVOTE = (SPECS / "prevote_broken.accord").read_text("utf-8")
+PREVOTE_FIX = ("PollYes(term)", "PollYes(t)"), ("Polling and t >= term", "Polling and t > term")
+REMOVAL = (SPECS / "selfremove_broken.accord").read_text("utf-8")
+REMOVAL_FIX = ("leaver or not has_last", "leaver or not last_committed")
+
+
+@pytest.mark.ci
+def test_a_node_that_is_behind_blocks_the_poll() -> None:
+    assert "keeps ignoring `PollYes`" in outcome(PREVOTE, Node=2, Term=2)
+    assert outcome(edited(PREVOTE, *PREVOTE_FIX), Node=3, Term=2) == "holds"
+
+
+@pytest.mark.ci
+def test_a_leaver_that_does_not_campaign_blocks_its_removal() -> None:
+    assert "keeps ignoring `timeout election`" in outcome(REMOVAL, Node=2, Term=3)
+    fixed = edited(REMOVAL, REMOVAL_FIX)
+    assert outcome(fixed, Node=2, Term=3) == "holds"
+    slow = outcome(edited(fixed, (" after 20 to 40", "")), Node=2, Term=3)
+    assert "`election` (150 to 300) can keep firing before `replicate`" in slow
+
+
+@pytest.mark.slow
+def test_the_fixed_removal_completes_on_three_nodes() -> None:
+    assert outcome(edited(REMOVAL, REMOVAL_FIX), Node=3, Term=4) == "holds"
+
+
+def test_zones_have_exactly_the_integer_times_of_each_sequence() -> None:
+    delays = ((1, 2), (3, 3), (2, 5))
+    every = list(product(*(range(high + 1) for _, high in delays)))
+
+    def inside(zone: zones.Zone, times: tuple[int, ...]) -> bool:
+        pairs = product(enumerate((0, *times)), repeat=2)
+        return all(x - y <= zone[i][j] for (i, x), (j, y) in pairs)
+
+    waiting, infeasible = [(zones.anytime(delays), set(every), 0)], 0
+    for zone, times, depth in waiting:
+        assert set(filter(lambda one, zone=zone: inside(zone, one), every)) == times
+        for fired, (low, _) in enumerate(delays if depth < 4 else (), 1):
+            kept = tuple(n * (n != fired) for n in (1, 2, 3))
+            reset = {
+                tuple(x * bool(k) for x, k in zip(t, kept, strict=True))
+                for t in times
+                if t[fired - 1] >= low
+            }
+            later = {tuple(x + wait for x in t) for t in reset for wait in range(6)} & set(every)
+            found = zones.after(zone, fired, low, kept, delays)
+            assert (found is None) == (not later)
+            infeasible += found is None
+            waiting += [(found, later, depth + 1)] if found else []
+    assert infeasible
+
+
+DEAD = """
+protocol Dead
+request Go
+request Stop
+role Node:
+    count: bool
+    timer t
+    state Idle (initial):
+        on request Go:
+            count := false
+            become Busy
+    state Busy:
+        on request Go when not count: count := true
+        on request Stop: become Idle
+    on timeout t: pass
+"""
+
+
+@pytest.mark.parametrize(
+    ("edit", "dead"),
+    [
+        (("pass", "pass"), True),
+        (("count := false", "pass"), False),
+        (("t: pass", "t:\n        if count: arm t"), False),
+        (("t: pass", "t:\n        assume exists n: Node: n.count"), False),
+        (("t: pass", "t: become Busy"), False),
+    ],
+)
+def test_a_variable_is_dead_only_if_it_is_overwritten_first(
+    edit: tuple[str, str], dead: bool
+) -> None:
+    model = model_of(edited(DEAD, edit))
+    assert (without_dead_values(model, ()).actions != model.actions) == dead
