@@ -43,7 +43,7 @@ def check_deliveries(model: Model, found: Reachable) -> None:
     assert found.endless is not None
     trace, again = found.trace, found.endless.again
     cycle = list(zip(trace.steps, trace.states, strict=False))[again:]
-    if all(isinstance(step.action.trigger, Received) for step, _ in cycle):
+    if model.byzantine or all(isinstance(step.action.trigger, Received) for step, _ in cycle):
         return
     stopped = {s.arguments[s.action.node] for s in trace.steps if s.action.trigger == Crashed(True)}
     flying, silent = Counter[object](), model.eventualities[0].without
@@ -183,9 +183,74 @@ role Node single never crashes:
         if ask ready(): done := true
 eventually finishes with fair Release, ready: true leads to Node.done
 """
+RATES = """
+network fifo, reliable
+counter Try
+counter Epoch
+message Offer(t: Try, e: Epoch)
+message Refuse(t: Try)
+role A single never crashes:
+    try: Try
+    epoch: Epoch
+    timer retry
+    on start: arm retry
+    on timeout retry:
+        try += 1
+        epoch += 1
+        send Offer(try, epoch) to B
+    on Refuse(t): arm retry
+role B single never crashes:
+    own: Try
+    flip: bool
+    on Offer(t, e):
+        if flip: own += 1
+        flip := not flip
+        reply Refuse(own)
+eventually agrees: true leads to B.own > A.try
+"""
+
+LIAR = """
+parameter f: f = 1 and total Voter = 2
+byzantine at most f of Voter
+message Ask
+message Answer(yes: bool)
+role Client single never crashes:
+    done: bool
+    timer retry
+    on start: arm retry
+    on timeout retry:
+        broadcast Ask to Voter
+        arm retry
+    on Answer(yes): done := done or yes
+role Voter never crashes:
+    on Ask: reply Answer(true)
+eventually answered when stable: true leads to always Client.done
+"""
+
 GUARD = ("released:\n        if ask ready(): done", "released and ask ready(): done")
 SECOND = ("eventually", "    on Go: pass\neventually")
+ASKED = (  # the goal reads the history, so that the rounds cannot be renumbered
+    ("counter Round", "counter Round\nask more(): bool"),
+    ("round += 1", "if ask more(): round += 1\n        else: done := true"),
+    ("r = round: done := true", "r = round: pass"),
+    ("to Client.done", "to Client.done and sent Ping(_)"),
+)
+BY_ROUND = (
+    ("timer retry", "timer retry(r: Round)"),
+    ("timeout retry", "timeout retry(r)"),
+    ("arm retry", "arm retry(round)"),
+)
+FIELDS = (
+    ("message Ack", "message Ack(a: option Seen, b: option Seen, s: set Node)"),
+    ("send Ack to self", "send Ack(some One, none, {self}) to self"),
+    ("on Ack", "on Ack(_, _, _)"),
+)
 STABLE = ("finishes", "finishes when stable")
+RESTARTS = (
+    ("timer again", "timer again\n    timer soon after 10 to 20"),
+    ("released := true", "arm soon\n    on timeout soon: done := true"),
+    ("with fair Release, ready", "when stable with fair Release"),
+)
 PLAIN = (" when stable", "")
 DUPLICATES = (SPECS / "endless_duplicates.accord").read_text("utf-8")
 
@@ -196,7 +261,7 @@ CASES = {
     "fifo": (edited(RETRY, ONCE, ("\ncounter", LINKS.format("fifo"))), "holds"),
     "lossy copies": (edited(RETRY, ONCE, ("\ncounter", LINKS.format("at most once"))), "refuted"),
     "ignored": (edited(RETRY, ("r = round", "r > round")), "c1 keeps ignoring `Pong`"),
-    "silent role": (edited(RETRY, ("stable", "stable without Server")), "refuted"),
+    "silent role": (edited(RETRY, ("stable", "stable without Server")), "Server need not respond"),
     "silent timer": (edited(RETRY, ("stable", "stable without retry")), "refuted"),
     "stopped": (edited(RETRY, ("Server single never crashes", "Server single stops")), "refuted"),
     "timer lost": (edited(RETRY, ("Client single never crashes", "Client single")), "refuted"),
@@ -211,6 +276,48 @@ CASES = {
         ),
         "unknown",
     ),
+    "clocks": (
+        edited(RETRY, ("\ncounter", "\nclocks drift 0\ncounter"), ("r = round", "r > round")),
+        "ignoring `Pong`",
+    ),
+    "each round": (
+        edited(
+            RETRY,
+            (
+                "true leads to Client.done",
+                "forall r: Round: Client.round = r leads to Client.round > r",
+            ),
+        ),
+        "holds",
+    ),
+    "retry at once": (
+        edited(
+            RETRY,
+            (
+                "when r = round: done := true",
+                "when r = round:\n        round += 1\n        reply Ping(round)",
+            ),
+        ),
+        "send each other",
+    ),
+    "timer for each round": (edited(RETRY, *BY_ROUND), "holds"),
+    "timer for each round, ignored": (
+        edited(RETRY, *BY_ROUND, ("Pong(r) when r =", "Pong(r) when r >")),
+        "ignoring `Pong`",
+    ),
+    "options and sets": (edited(COUNT, *FIELDS), "holds"),
+    "different options": (
+        edited(
+            COUNT,
+            *FIELDS,
+            ("none, {self}) to self\n        arm", "some One, {}) to self\n        arm"),
+        ),
+        "holds",
+    ),
+    "liar": (LIAR, "holds"),
+    "liar undoes": (edited(LIAR, ("done or yes", "yes")), "refuted"),
+    "several rates": (RATES, "refuted"),
+    "only one answer needs a value": (edited(RETRY, *ASKED), "needs another Round"),
     "heartbeat": (WATCH, "holds"),
     "slow heartbeat": (edited(WATCH, ("50 to 60", "100 to 200")), "the delays are the cause"),
     "tie": (edited(WATCH, ("50 to 60", "50 to 150")), "the delays are the cause"),
@@ -225,6 +332,14 @@ CASES = {
     "race can be won": (edited(CHAIN, ("150 to 200", "150 to 201")), "holds"),
     "fixed delay wins": (edited(CHAIN, ("150 to 200", "205 to 205")), "refuted"),
     "long enough": (edited(CHAIN, ("150 to 200", "221 to 221")), "holds"),
+    "restarted by requests": (
+        edited(CLIENT, *RESTARTS),
+        "refuted: nothing moves",
+    ),
+    "not restarted": (
+        edited(CLIENT, *RESTARTS, ("arm soon\n    on", "arm soon if idle\n    on")),
+        "holds",
+    ),
     "exchange": (ECHO, "forever, so no time passes"),
     "exchange on fifo": ("network fifo" + ECHO, "forever, so no time passes"),
     "two copies": (COUNT, "holds"),

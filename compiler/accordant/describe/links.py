@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
@@ -59,8 +59,11 @@ def duplicated(model: Model, trace: Trace) -> set[int]:
     return {one.step for one in _traffic(model, trace)[1]}
 
 
-def never_resent(model: Model, execution: Reachable) -> list[str]:
-    """Return the messages that a lasso loses before its cycle, which it needs and never sends."""
+def never_resent(model: Model, execution: Reachable, silent: Collection[str]) -> list[str]:
+    """Return the messages that a lasso loses before its cycle, which it needs and never sends.
+
+    Those to the `silent` roles do not count.
+    """
     trace, endless = execution.trace, execution.endless
     assert endless is not None
     return [
@@ -69,7 +72,7 @@ def never_resent(model: Model, execution: Reachable) -> list[str]:
         for send in sends
         if send.delivered is None and _has_effect(model, trace, endless.again, link, send.message)
         if not any(s.step > endless.again and s.message[0] == send.message[0] for s in sends)
-        if link[0] not in _stopped(trace)
+        if link[0] not in _stopped(trace) and link[1][0].name not in silent
     ]
 
 

@@ -51,8 +51,9 @@ def why_stalled(model: Model, found: Reachable) -> str:
     messages = [f"`{one.message}`" for one in triggers if isinstance(one, Received)]
     if cycle and len(messages) == len(cycle):
         return f"nodes send each other {_listed(messages)} forever, so no time passes"
-    reasons = []
-    if lost := never_resent(model, found):
+    (without,) = (claim.without for claim in model.eventualities if claim.name == found.name)
+    reasons = [f"{role.name} need not respond" for role in model.roles if role.name in without]
+    if lost := never_resent(model, found, without):
         reasons.append(f"nothing resends {_listed(f'`{name}`' for name in lost)}")
     ignored: dict[str, list[str]] = {}
     for trigger, (_, text) in zip(triggers, cycle, strict=True):

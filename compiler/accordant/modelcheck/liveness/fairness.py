@@ -276,16 +276,19 @@ def _first_events(model: Model) -> tuple[Event, ...]:
     return (_BEYOND,) if has_ranges(model) else ()
 
 
+def needs_answers(claim: Eventuality, action: Action) -> bool:
+    """Whether a step is enabled only by answers that the application need never give."""
+    asked = (c for c in action.choices if c.kind == "ask" and c.name not in claim.fair)
+    answers = {v for choice in asked for v in choice.variables}
+    return any(not answers.isdisjoint(free_variables(t)) for t in action.unfolded(action.guard))
+
+
 def _enabled(
     model: Model, claim: Eventuality, action: Action, taken: tuple[Taking, ...]
 ) -> tuple[Taking, ...]:
     """Return the events that are enabled wherever the action is."""
-    # What the application has to answer in a certain way may never happen.
-    asked = (c for c in action.choices if c.kind == "ask" and c.name not in claim.fair)
-    answers = {v for choice in asked for v in choice.variables}
-    if link_of(model, action) is not None:
-        answers.clear()  # whatever they are, the message is delivered, if only to be ignored
-    if taken and all(answers.isdisjoint(free_variables(t)) for t in action.unfolded(action.guard)):
+    # On a link, whatever the answers are, the message is delivered, if only to be ignored.
+    if taken and (link_of(model, action) is not None or not needs_answers(claim, action)):
         return taken
     if not unblocked(model, action).fresh:
         return ()

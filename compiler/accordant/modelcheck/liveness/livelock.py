@@ -3,7 +3,8 @@
 A node that raises its round for ever never returns to a state, so no finite instance has the cycle.
 A *shift* keeps the values of a sort below a cut, and raises all others by the same distance. This
 opens a *gap* of values at the cut. If some steps lead from a state to its shifted copy, apart from
-leftovers in the gap such as old messages, then the shifted steps lead on to the next copy.
+leftovers in the gap such as old messages, then the shifted steps lead on to the next copy. Counters
+that grow at different rates have a cut each.
 
 **Search.** Each state that is the shifted copy of another gets a *rewind* edge to that one, and the
 ordinary search for fair cycles does the rest. A rewind drops the messages in the gap. It is allowed
@@ -22,9 +23,10 @@ The search is not complete. An instance whose values run out before the goal is 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import islice, product
+from itertools import chain, islice, pairwise, product
 
 from accordant.deadline import Deadline
 from accordant.finite.active_domain import Speech, empty_before_use
@@ -61,7 +63,10 @@ from accordant.modelcheck.replay import take
 from accordant.verdict import Step as Taken
 
 _SHIFTS = 32
-"""How many shifts are tried in one instance."""
+"""How many shifts with one cut are tried in an instance, and how many that are observed."""
+
+_PATHS = 1_000
+"""The paths to so many states are looked at for those."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,26 +85,25 @@ class Livelock:
 
 @dataclass(frozen=True, slots=True)
 class Shift:
-    """`moves`: the cut and the distance, by sort. `searched`: symbols without leftovers."""
+    """`moves`: by sort, ascending cuts with their distances. `searched`: see `_searched`."""
 
-    moves: Mapping[Sort, tuple[int, int]]
+    moves: Mapping[Sort, Sequence[tuple[int, int]]]
     searched: frozenset[Symbol]
 
     def up(self, sort: Sort, index: int, times: int = 1) -> int:
         """Return the index of a value after so many shifts."""
-        cut, distance = self.moves.get(sort, (0, 0))
-        return index if index < cut else index + times * distance
+        return index + times * sum(d for cut, d in self.moves.get(sort, ()) if cut <= index)
 
     def is_moved(self, sort: Sort, index: int) -> bool:
-        """Whether a value is at or above the cut."""
+        """Whether a value is at or above a cut."""
         return self.up(sort, index) != index
 
     def down(self, sort: Sort, index: int, times: int = 1) -> int:
-        """Return the index that `up` maps to this one; -1 in the gap."""
-        cut, distance = self.moves.get(sort, (0, 0))
-        if index < cut:
-            return index
-        return index - times * distance if index - times * distance >= cut else -1
+        """Return the index that `up` maps to this one; -1 in a gap."""
+        for cut, distance in self.moves.get(sort, ()):
+            if index >= cut and (index := index - times * distance) < cut:
+                return -1
+        return index
 
 
 def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock | None:
@@ -108,7 +112,7 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
     space, graph = instance.space, instance.space.failing(instance.row_number(row))
     pending = space.pending(instance.row_number(row)) if shifts else {}
     numbers = {space.states[state]: state for state in pending}
-    for shift in shifts:
+    for shift in chain(shifts, (s for s in _observed(instance, row, pending) if s not in shifts)):
         deadline.check()
         rewinds = list(_rewinds(instance, shift, numbers))
         if not rewinds:
@@ -215,23 +219,68 @@ def _sees_unused(speech: Speech, term: Term, parameters: Sequence[Var]) -> bool:
     return False
 
 
-def _shifts(instance: Instance, row: Row) -> Iterator[Shift]:
-    """Yield the shifts that leave zero, owners, constants and the property's row unchanged."""
+def _movable(instance: Instance, row: Row, sort: Sort) -> tuple[int, int]:
+    """Return the least cut above zero, the constants and the property's row, and the period."""
     model, layout = instance.asked.model, instance.layout
-    sorts = shiftable(instance.asked)
-    choices = []
+    fixed = [v for s, v in zip(instance.asked.before.arguments, row, strict=True) if s == sort]
+    for symbol in constants(model):
+        fixed += instance.start.functions[symbol].values() if symbol.result == sort else ()
+    least = 1 + max((layout.places[sort][value] for value in fixed), default=0)
+    return least, period(model, sort, layout.size)
+
+
+def period(model: Model, sort: Sort, size: Callable[[Sort], int]) -> int:
+    """Return after how many values the owners of a sort, which take turns, repeat."""
+    return size(model.owners[sort].result) if sort in model.owners else 1
+
+
+def _shifts(instance: Instance, row: Row) -> Iterator[Shift]:
+    """Yield the shifts with at most one cut in each sort."""
+    sorts, choices = shiftable(instance.asked), []
     for sort in sorts:
-        fixed = [v for s, v in zip(instance.asked.before.arguments, row, strict=True) if s == sort]
-        for symbol in constants(model):
-            fixed += instance.start.functions[symbol].values() if symbol.result == sort else ()
-        least = 1 + max((layout.places[sort][value] for value in fixed), default=0)
-        owner, size = model.owners.get(sort), layout.size(sort)
-        period = 1 if owner is None else layout.size(owner.result)  # owners take turns
-        moves = [(c, d) for d in (period, 2 * period) for c in range(least, size - d)]
+        (least, turn), size = _movable(instance, row, sort), instance.layout.size(sort)
+        moves = [((c, d),) for d in (turn, 2 * turn) for c in range(least, size - d)]
         choices.append([None, *moves])
     for chosen in product(*choices):
         if moved := {sort: move for sort, move in zip(sorts, chosen, strict=True) if move}:
             yield Shift(moved, frozenset[Symbol]().union(*(sorts[sort] for sort in moved)))
+
+
+def _observed(instance: Instance, row: Row, pending: Mapping[int, Step | None]) -> Iterator[Shift]:
+    """Yield the commonest shifts by which variables grow along paths, each at its own rate.
+
+    The ends of such a path agree in all that has no value of a shiftable sort.
+    """
+    sorts, others, fields = shiftable(instance.asked), 0, list[tuple[Sort, int, int]]()
+    for symbol, cells in instance.layout.cells.items():
+        if cells.start < instance.labels.first and sorts.keys().isdisjoint(symbol.arguments):
+            end, ones = cells.start + cells.width * cells.count, (1 << cells.width) - 1
+            if symbol.result in sorts:
+                fields += ((symbol.result, b, ones) for b in range(cells.start, end, cells.width))
+            else:
+                others |= (1 << end) - (1 << cells.start)
+    states, movable = instance.space.states, {s: _movable(instance, row, s) for s in sorts}
+    counts = Counter[tuple[tuple[Sort, tuple[tuple[int, int], ...]], ...]]()
+    for state in islice(pending, _PATHS) if len(fields) > 1 else ():
+        last, step = states[state], pending[state]
+        while step is not None:
+            first, step = states[step[0]], pending[step[0]]
+            if (first ^ last) & others:
+                continue
+            moves = []
+            for sort, (least, turn) in movable.items():
+                own = {(first >> b & m, last >> b & m) for s, b, m in fields if s == sort}
+                growth = pairwise(((0, 0), *((old, new - old) for old, new in sorted(own))))
+                cuts = tuple(
+                    (cut, more - less) for (_, less), (cut, more) in growth if more != less
+                )
+                if any(cut < least or distance < 0 or distance % turn for cut, distance in cuts):
+                    break
+                moves += [(sort, cuts)] * bool(cuts)
+            else:
+                counts[tuple(moves)] += bool(moves)
+    for moved, _ in (+counts).most_common(_SHIFTS):
+        yield Shift(dict(moved), frozenset[Symbol]().union(*(sorts[sort] for sort, _ in moved)))
 
 
 # --- rewind edges ------------------------------------------------------------------------------
@@ -327,7 +376,8 @@ class _Run:
         model, start = instance.asked.model, instance.start
         reach = max(sum(p.sort in shift.moves for p in a.parameters) for a in model.actions)
         self._last = reach + 1
-        for sort, (_, distance) in shift.moves.items():
+        for sort, cuts in shift.moves.items():
+            distance = sum(distance for _, distance in cuts)
             start = grown(model, start, sort, ((self._last + 1) * times + reach) * distance)
         self.start = start
 

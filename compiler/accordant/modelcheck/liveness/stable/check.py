@@ -19,8 +19,8 @@ from accordant.modelcheck.liveness.fairness import FULL, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.lasso import refutation
-from accordant.modelcheck.liveness.livelock import grown, raised_sorts, shiftable
-from accordant.modelcheck.liveness.stable.gaps import Gaps, period, reach
+from accordant.modelcheck.liveness.livelock import grown, period, raised_sorts, shiftable
+from accordant.modelcheck.liveness.stable.gaps import Gaps, reach
 from accordant.modelcheck.liveness.stable.phases import (
     CROWDED,
     ENTRY,
@@ -39,8 +39,12 @@ from accordant.verdict import Endless, Explored, Faster, Reachable, Skipped, Ste
 _FURTHER = (3, 7)
 """Periods of further values beside a window: at first, and if they were not enough."""
 
-_GROWTH = 10
-"""By this factor, at least, an instance is expected to grow with further early values."""
+_GROWTH = 25
+"""By this factor an instance is expected to grow with further ordered or opaque values."""
+
+_OPTIONAL, _PARTIAL = 4, 25
+"""The limit on states is divided by these for the slower search of their second phase: in an
+optional instance, and in one that is also incomplete."""
 
 _REPETITIONS = 3
 """How often the evaluator takes a cycle, with ever greater values."""
@@ -110,12 +114,15 @@ class StableNetwork(Survey):
         self, scope: Scope, needed: bool, until_open: bool = False
     ) -> Explored | Skipped | Reachable | Unknown:
         """Check an instance; again with more values if they run out."""
-        fewer = (one for own, one in self.explored.items() if self.nodes(own) == self.nodes(scope))
-        if (
-            not needed
-            and (most := max((one.states for one in fewer), default=0)) * _GROWTH > self.states
-        ):
-            return Skipped(scope.describe(self.model), f"{most:,} states with fewer values already")
+        roles = [role.name for role, _ in self.model.role_sorts()]
+        fewer = (
+            one.states
+            for own, one in self.explored.items()
+            if own.parameters == scope.parameters
+            and all(own.size(r) == scope.size(r) for r in roles)
+        )
+        if not needed and (most := max(fewer, default=0)) * _GROWTH > self.states:
+            return Skipped(scope.describe(self.model), f"fewer values already give {most:,} states")
         for self._further in _FURTHER:
             self.open.discard(scope)
             try:
@@ -135,11 +142,12 @@ class StableNetwork(Survey):
         entries = [state for state, mark in enumerate(marks) if mark.can & entry]
         gaps, lacks, kinds = Gaps(instance, self._reaches), set[str](), set(marks)
         self._stable |= {scope} if entries else set()
-        for row in instance.rows():
+        rows = list(instance.rows())
+        share = _PARTIAL if not instance.space.complete else _OPTIONAL
+        limit = self.states if needed else self.states // share // len(rows) + 1
+        for row in rows:
             number = instance.row_number(row)
-            search = Search(
-                instance, entries, number, gaps, self._timers, self.states, self.deadline
-            )
+            search = Search(instance, entries, number, gaps, self._timers, limit, self.deadline)
             stall = search.standstill() or (search.exchange() if echoing(self.model) else None)
             if stall := stall or search.livelock():
                 return self._refuted(instance, scope, row, stall, _faster(search, stall))

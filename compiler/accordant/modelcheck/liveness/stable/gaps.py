@@ -12,7 +12,7 @@ a step is treated like one that the instance lacks a value for.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import cache
 from itertools import product
 from typing import NamedTuple
@@ -21,7 +21,7 @@ from accordant.finite.rigid import constants
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import Apply, Sort, subterms, symbols_of
 from accordant.modelcheck.liveness.labelled import Instance
-from accordant.modelcheck.liveness.livelock import Shift, lowering
+from accordant.modelcheck.liveness.livelock import Shift, lowering, period
 from accordant.modelcheck.liveness.stable.phases import early
 
 
@@ -36,7 +36,7 @@ class Narrowing(NamedTuple):
     @property
     def shift(self) -> Shift:
         """The shift that this undoes."""
-        return Shift({self.sort: (self.low, self.period)}, frozenset())
+        return Shift({self.sort: ((self.low, self.period),)}, frozenset())
 
 
 def reach(model: Model, claim: Eventuality, sort: Sort) -> int:
@@ -50,11 +50,6 @@ def reach(model: Model, claim: Eventuality, sort: Sort) -> int:
     )
     fresh = (sum(v.sort == sort for v in action.fresh) for action in model.actions)
     return max(1, *fresh, *map(len, neighbours))
-
-
-def period(model: Model, sort: Sort, size: Callable[[Sort], int]) -> int:
-    """Return after how many values the owners of a sort repeat."""
-    return size(model.owners[sort].result) if sort in model.owners else 1
 
 
 def _is_named(instance: Instance, sort: Sort) -> bool:

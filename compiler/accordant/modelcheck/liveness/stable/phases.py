@@ -69,6 +69,7 @@ from accordant.modelcheck.liveness.fairness import (
     Labelled,
     Taking,
     in_range,
+    needs_answers,
     with_labels,
     with_timers,
 )
@@ -77,6 +78,9 @@ from accordant.modelcheck.untimed import formals
 
 SUFFIX: Final = " when stable"
 """Ends the names of the actions of the second phase."""
+
+CHOICES: Final = "choices of"
+"""Begins the names of the events that tell the choices of a required step apart."""
 
 COPIES: Final = 3
 """How many equal messages can be in flight. A state with more has no steps, and is `CROWDED`."""
@@ -411,11 +415,21 @@ class Phases:
         yield Update(_CROWDED.symbol, (), disjunction(crowded))
 
     def _events(self, action: Action) -> Iterator[Taking]:
-        node, terms = action.node, (action.node, *event_inputs(action))
+        """Yield the event of a step, and its choices if only some of them may lack a value."""
+        events = list(self._triggers(action))
+        yield from events
+        chosen = [v for choice in action.choices for v in choice.variables if v not in action.fresh]
+        if chosen and (action.fresh or action.sets != TRUE) and events[0].event.awaited:
+            row = (action.node, *event_inputs(action), *chosen)
+            event = Event(f"{CHOICES} {action.name}", tuple(v.sort for v in row), awaited=False)
+            yield Taking(event, row, TRUE)
+
+    def _triggers(self, action: Action) -> Iterator[Taking]:
+        claim, node, terms = self._claim, action.node, (action.node, *event_inputs(action))
         match action.trigger:
             case TimedOut(timer=name):
                 yield Taking(timer_event(self._model, self._claim, node.sort, name), terms, TRUE)
-            case Requested(request=name) if name in self._claim.fair:
+            case Requested(request=name) if name in claim.fair and not needs_answers(claim, action):
                 columns = tuple(term.sort for term in terms)
                 yield Taking(Event(f"{action.role}.request {name}", columns), terms, TRUE)
             case Received(sender=sender):

@@ -23,11 +23,11 @@ from typing import Final, NamedTuple
 from accordant.deadline import Deadline
 from accordant.model.clocks import TimerLayout
 from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_part, fair_parts, loop
-from accordant.modelcheck.liveness.fairness import Event
+from accordant.modelcheck.liveness.fairness import FULL, Event
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, Narrowing
-from accordant.modelcheck.liveness.stable.phases import ENTRY, QUIET
+from accordant.modelcheck.liveness.stable.phases import CHOICES, ENTRY, QUIET
 from accordant.modelcheck.liveness.stable.zones import Delay, Zone
 from accordant.native.build import TooLarge
 
@@ -93,7 +93,8 @@ class Search:
     """The nodes for one row, as far as the instance is expanded.
 
     `comes`: whether the goal is reached from them. `timers`: those that keep their delays.
-    `limit`: the most nodes with zones, beyond which `TooLarge` is raised.
+    `limit`: the most nodes, with or without zones. Beyond it `TooLarge` is raised, except that
+    further nodes of an incomplete instance are left out.
     """
 
     def __init__(
@@ -146,6 +147,10 @@ class Search:
                         continue
                 if (found := narrowed(target, windows)) is None:
                     moves.append(Move(_BOUND, (state, target, kind), ()))
+                    continue
+                if len(numbers) >= limit and found[:2] not in numbers:
+                    if space.complete:
+                        raise TooLarge(f"more than {limit:,} states once the network is stable")
                     continue
                 to = numbers.setdefault(found[:2], len(self._nodes))
                 moves.append(Move(to, (state, target, kind), found[2]))
@@ -279,6 +284,8 @@ class Search:
         for node, zone in timed:
             self._deadline.check()
             if len(timed) > self._limit:
+                if not self._instance.space.complete:
+                    return None
                 raise TooLarge(f"more than {self._limit:,} states with the times of timers")
             edges.append([])
             for one in inside[node]:
@@ -291,20 +298,26 @@ class Search:
         def graph_with(races: Mapping[tuple[int, int], int]) -> Graph:
             """Return the graph in which races, given by a node and a fast timer, are events.
 
-            Slower timers take such an event, the fast one sends it, and it is finite.
+            Slower timers take such an event, and it is finite. The fast one sends it, and so does
+            a request that comes in its place or restarts it.
             """
             finite = self._instance.labels.finite | sum(races.values())
             found = _Numbering(Graph(self._awaited | self._fails, finite=finite))
 
             @cache
-            def labels(node: int, fired: int) -> tuple[int, int]:
-                faster = zones.faster(delays[node], fired)
-                return sum(races.get((node, n), 0) for n in faster), races.get((node, fired), 0)
+            def marked(node: int, fired: int, kind: Kind) -> Kind:
+                lost = sum(races.get((node, n), 0) for n in zones.faster(delays[node], fired))
+                if fired:
+                    return Kind(kind.took | lost, kind.sent | races.get((node, fired), 0))
+                interrupted = (
+                    bit
+                    for (where, fast), bit in races.items()
+                    if where == node or self._armed(where)[fast - 1] & kind.sent
+                )
+                return Kind(kind.took, kind.sent | sum(interrupted))
 
             for (node, _), own in zip(timed, edges, strict=True):
-                marked = ((to, one.kind, *labels(node, one.fired)) for to, one in own)
-                kinds = [(to, Kind(k.took | lost, k.sent | won)) for to, k, lost, won in marked]
-                found.add(self._can[node], kinds)
+                found.add(self._can[node], [(to, marked(node, r.fired, r.kind)) for to, r in own])
             return found.finished()
 
         graph = graph_with({})
@@ -322,7 +335,7 @@ class Search:
             graph = graph_with({race: self._fails << n for n, race in enumerate(races, 1)})
         if (part := fair_part(graph, recurring, graph.can)) is None:
             return None
-        first = min(part.states, key=timed.__getitem__)
+        first = min(part.states, key=lambda n: (timed[n][0], -sum(map(sum, timed[n][1]))))
         cycle = [edges[n][at][1] for n, at in _places(graph, loop(graph, part, first, graph.can))]
         armed = (self._timers[bit][2] for one in cycle for bit in self._armed(one.target))
         moves = [move for one in cycle for move in one.moves]
@@ -339,7 +352,10 @@ class Search:
         entering = any(move.target == _BOUND for moves in self._moves for move in moves)
         if not entering and not any(self._missing):
             return None
-        allowed, known = -1 if optional else self._awaited, dict[int, list[Zone]]()
+        instance, known = self._instance, dict[int, list[Zone]]()
+        parts = (e for e in instance.asked.events if e == FULL or e.name.startswith(CHOICES))
+        required = self._awaited | sum(instance.rows_of(event.symbol("can")) for event in parts)
+        allowed = (-1 if optional else required) & ~instance.labels.finite
         busy, waiting = dict.fromkeys(range(self.roots)), list[tuple[int, Zone]]()
         for node in (order := list(busy)):  # the deliveries before the first quiet node
             if self._can[node] & self._is_quiet:
@@ -359,11 +375,7 @@ class Search:
             possible = allowed & ~sum(bit for bit, (low, _), row in own if row[0] < low)
             if self._missing[node] & possible:
                 return self._missing[node]
-            for one in (
-                one
-                for one in self._rounds[node]
-                if one.event & possible & ~self._instance.labels.finite
-            ):
+            for one in (one for one in self._rounds[node] if one.event & possible):
                 if one.target == _BOUND:
                     last = one.moves[-1].target
                     return 0 if last == _BOUND else self._missing[last]
