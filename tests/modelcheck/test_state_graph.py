@@ -18,6 +18,7 @@ from accordant.native.build import compiler
 from tests.compiling import model_of
 from tests.modelcheck.test_eventual import LEAVES, LEFT, SERVED, lock
 from tests.modelcheck.test_livelock import DUEL, RESENDS
+from tests.modelcheck.test_stable import DUPLICATES
 
 SHARED_TIMER = (Path(__file__).parent / "liveness" / "shared_timer.accord").read_text("utf-8")
 MODELS = {
@@ -25,6 +26,8 @@ MODELS = {
     "leaves": lambda: lock(LEAVES),
     "without": lambda: lock(f"left without Server: {LEFT}"),
     "resends": lambda: model_of(RESENDS),
+    "lasting": lambda: lock(LEAVES.replace("leads to", "leads to always")),
+    "duplicates": lambda: model_of(DUPLICATES),
     "duel": lambda: model_of(DUEL),
 }
 

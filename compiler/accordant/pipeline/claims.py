@@ -162,7 +162,9 @@ class _Verification:
         for scenario in self.model.scenarios:
             if not only or scenario.name in only or scenario.expectation in only:
                 self.progress(0, 1, f"checking scenario {scenario.name}")
-                seconds = min(self.options.search_seconds, self.left)
+                # The search for a violation comes later, and may succeed where this one does not.
+                share = 0.5 if isinstance(scenario.expectation, str) else 1.0
+                seconds = min(self.options.search_seconds, self.left * share)
                 found.append(decide(self.model, scenario, seconds))
                 confirmed(self.model, found[-1].verdict)
         return tuple(found)

@@ -181,6 +181,8 @@ def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | N
         return "a block begins with `:`, and its lines are indented; there are no braces around it"
     if token == "then":
         return "there is no `then`: the condition ends with `:`"
+    if first.type == "EVENTUALLY" and "FAIR" in kinds:
+        return "write `with fair NAME`, for a request or a question"
     if first.type == "EVENTUALLY" and "LEADS" in kinds:
         return "add a premise: `P leads to Q`, or `true leads to Q` if there is no condition"
     if token == "leads" and first.type in {"SAFETY", "INVARIANT", "POSSIBLE"}:

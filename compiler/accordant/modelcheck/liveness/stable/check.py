@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from accordant.deadline import Deadline
 from accordant.finite.structure import Row, Structure
 from accordant.model.system import Eventuality, Model, TimedOut
-from accordant.model.term import TRUE
+from accordant.model.term import TRUE, Sort
 from accordant.modelcheck.liveness.fairness import FULL, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.labelled import Instance
@@ -94,8 +94,9 @@ class StableNetwork(Survey):
         """Yield the instances of `Survey`, with the ordered values of each for every owner."""
         seen = set()
         for needed, scope in super().plan():
+            sizes = {Sort(name): size for name, size in scope.sizes}
             for sort in (sort for sort in self._raised if sort.name not in self.sizes):
-                owners = period(self.model, sort, lambda role, own=scope: own.size(role.name))
+                owners = period(self.model, sort, sizes.__getitem__)
                 scope = scope.resized(sort.name, 1 + (scope.size(sort.name) - 1) * owners)
             if scope not in seen:
                 seen.add(scope)
@@ -103,9 +104,10 @@ class StableNetwork(Survey):
 
     def prepared(self, start: Structure) -> Structure:
         """Return an initial state whose own ordered values are the early ones."""
+        sizes = {role: len(start.carriers[role]) for role, _ in self.model.role_sorts()}
         own = {early(sort): frozenset((v,) for v in start.carriers[sort]) for sort in self._raised}
         for sort in self._raised:
-            owners = period(self.model, sort, lambda role, own=start: len(own.carriers[role]))
+            owners = period(self.model, sort, sizes.__getitem__)
             more = (self._further + self._reaches.get(sort, 0)) * owners
             start = grown(self.model, start, sort, more)
         return changed(start, relations={**start.relations, **own})
@@ -197,7 +199,7 @@ class StableNetwork(Survey):
         prefix = _shortened(instance, [*map(instance.step, instance.space.path_to(stall.entry))])
         values = {sort: list(range(instance.layout.size(sort))) for sort in self._reaches}
         evaluated = {move: instance.step(move.step) for move in (*stall.stem, *stall.cycle)}
-        moves = (*stall.stem, *stall.cycle * _REPETITIONS)
+        moves = (*stall.stem, *list(stall.cycle) * _REPETITIONS)
         start = instance.start
         for sort in values:
             more = sum(gap.period for move in moves for gap in move.narrowings if gap.sort == sort)

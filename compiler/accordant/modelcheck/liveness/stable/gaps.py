@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from accordant.finite.rigid import constants
 from accordant.model.system import Eventuality, Model
-from accordant.model.term import Apply, Sort, subterms, symbols_of
+from accordant.model.term import Apply, Sort, Term, subterms, symbols_of
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.livelock import Shift, lowering, period
 from accordant.modelcheck.liveness.stable.phases import early
@@ -41,7 +41,7 @@ class Narrowing(NamedTuple):
 
 def reach(model: Model, claim: Eventuality, sort: Sort) -> int:
     """Return how many further values of a sort a step or the claim can look at."""
-    formulas = [(claim.before,), (claim.after,)]
+    formulas: list[tuple[Term, ...]] = [(claim.before,), (claim.after,)]
     formulas += (a.unfolded(a.guard, *(u.value for u in a.updates)) for a in model.actions)
     following = model.counters.get(sort)
     neighbours = (
@@ -120,7 +120,7 @@ class Gaps:
         return state, windows, ()
 
     def _wide_gaps(self, used: int) -> list[Narrowing]:
-        found = []
+        found = list[Narrowing]()
         for sort, (offset, size, turn, width) in self._sorts.items():
             marks = f"{used >> offset & (1 << size) - 1:b}"[::-1]
             found += (

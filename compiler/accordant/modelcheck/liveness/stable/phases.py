@@ -402,8 +402,8 @@ class Phases:
             gone: Term = FALSE
             if history in received:
                 gone = conjunction((received[history][1], same_row(row, received[history][0])))
-            had = [*(Apply(symbol, row) for symbol in levels), FALSE]
-            left = [TRUE]  # by n, that at least n are left after the delivery
+            had: list[Term] = [*(Apply(symbol, row) for symbol in levels), FALSE]
+            left: list[Term] = [TRUE]  # by n, that at least n are left after the delivery
             for least, more in pairwise(had):
                 left.append(conjunction((least, disjunction((negation(gone), more)))))
             for count, symbol in enumerate((*levels, None), 1):
