@@ -9,6 +9,8 @@ import pytest
 
 from tests.command.running import ROOT, run
 from tests.command.test_report import check, part
+from tests.modelcheck.test_stable import ONCE
+from tests.modelcheck.test_stable import RETRY as GROWING
 
 SPEC = ROOT / "specs/flawed/two_phase_commit_blocking.accord"
 RETRY = ROOT / "tests/modelcheck/liveness/retry_good.accord"
@@ -37,6 +39,8 @@ def test_it_is_there_as_data() -> None:
         "values": {"p": "p1", "t": "t0"},
         "raised": [],
         "text": ENDING,
+        "stable": False,
+        "reason": None,
     }
     assert result["execution"]["text"].endswith(ENDING)
 
@@ -65,6 +69,24 @@ def test_the_last_line_says_where_a_liveness_property_holds(only, verdict):
     assert result.code == 0
     last = result.out.splitlines()[-1]
     assert last.startswith(f"{verdict}; the liveness property holds in the checked instances")
+
+
+def test_a_stable_network_is_marked_in_a_lasso_and_listed_as_an_assumption():
+    Path("retry.accord").write_text(f"protocol Retry{GROWING}")
+    holds = run("verify", "retry.accord", "--size=Round=2", "--junit=j.xml")
+    assert holds.code == 0
+    assert "answered when stable" in holds.out
+    for text in (holds.out, Path("j.xml").read_text()):
+        assert "assumes a stable network" in text
+        assert "hides livelocks in which two timers always fire together" in text
+    Path("once.accord").write_text(f"protocol Once{GROWING.replace(*ONCE)}")
+    stalls = run("verify", "once.accord", "--size=Round=2", "--json", "--report=report.html")
+    assert stalls.code == 1
+    (result,) = json.loads(stalls.out)[0]["eventualities"]
+    assert (result["provisos"], result["lasso"]["stable"]) == ("when stable", True)
+    assert "nothing resends `Ping`" in result["lasso"]["reason"]
+    assert "-- the network is stable from here on" in result["execution"]["text"]
+    check(*part()["executions"])
 
 
 def test_a_livelock_says_what_grows():

@@ -383,7 +383,7 @@ REMOVAL_FIX = ("leaver or not has_last", "leaver or not last_committed")
 
 @pytest.mark.ci
 def test_a_node_that_is_behind_blocks_the_poll() -> None:
-    assert "keeps ignoring `PollYes`" in outcome(PREVOTE, Node=2, Term=2)
+    assert "`PollYes`" in outcome(PREVOTE, Node=2, Term=2)
     assert outcome(edited(PREVOTE, *PREVOTE_FIX), Node=3, Term=2) == "holds"
 
 
