@@ -411,7 +411,7 @@ def test_zones_have_exactly_the_integer_times_of_each_sequence() -> None:
 
     waiting, infeasible = [(zones.anytime(delays), set(every), 0)], 0
     for zone, times, depth in waiting:
-        assert set(filter(lambda one, zone=zone: inside(zone, one), every)) == times
+        assert {one for one in every if inside(zone, one)} == times
         for fired, (low, _) in enumerate(delays if depth < 4 else (), 1):
             kept = tuple(n * (n != fired) for n in (1, 2, 3))
             reset = {

@@ -113,7 +113,7 @@ class Protocol:
             yield modes, tuple((key, time + 1) for key, time in times), ()
 
     def stalls(self) -> bool:
-        first = ((0, 0), frozenset(), frozenset(), ("t", "t"), False)
+        first: Any = ((0, 0), frozenset(), frozenset(), ("t", "t"), False)
         entries = {
             (modes, tuple(zip(sorted(armed), times, strict=True)), ())
             for modes, armed, _, phases, due in closure([first], self.unstable)
