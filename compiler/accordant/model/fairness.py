@@ -206,6 +206,8 @@ class Fairness:
                 causes.setdefault(action.trigger.message, set()).update(sent)
                 if _may_wait(action):
                     return f"a handler of `{action.trigger.message}` can wait for ever"
+            elif isinstance(action.trigger, TimedOut) and _may_wait(action):
+                return f"`{action.trigger.timer}` has no delay, since its handler can wait"
         for timer in model.timers:
             if not timer.delay[0] or timer.name in self._claim.without:
                 return f"`{timer.name}` can fire again without a delay"

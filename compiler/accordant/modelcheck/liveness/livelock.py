@@ -3,7 +3,8 @@
 A node that raises its round for ever never returns to a state, so no finite instance has the cycle.
 A *shift* keeps the values of a sort below a cut, and raises all others by the same distance. This
 opens a *gap* of values at the cut. If some steps lead from a state to its shifted copy, apart from
-leftovers in the gap such as old messages, then the shifted steps lead on to the next copy.
+leftovers in the gap such as old messages, then the shifted steps lead on to the next copy. Counters
+that grow at different rates have a cut each.
 
 **Search.** Each state that is the shifted copy of another gets a *rewind* edge to that one, and the
 ordinary search for fair cycles does the rest. A rewind drops the messages in the gap. It is allowed
@@ -22,9 +23,10 @@ The search is not complete. An instance whose values run out before the goal is 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import islice, product
+from itertools import chain, islice, pairwise, product
 
 from accordant.deadline import Deadline
 from accordant.finite.active_domain import Speech, empty_before_use
@@ -37,6 +39,7 @@ from accordant.finite.sweeps import swept_above
 from accordant.model.forms import instantiate, lift_conditionals, negation_normal
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
+from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
     And,
@@ -60,7 +63,10 @@ from accordant.modelcheck.replay import take
 from accordant.verdict import Step as Taken
 
 _SHIFTS = 32
-"""How many shifts are tried in one instance."""
+"""How many shifts with one cut are tried in an instance, and how many that are observed."""
+
+_PATHS = 1_000
+"""The paths to so many states are looked at for those."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,31 +84,35 @@ class Livelock:
 
 
 @dataclass(frozen=True, slots=True)
-class _Shift:
-    """`moves`: the cut and the distance, by sort. `searched`: symbols without leftovers."""
+class Shift:
+    """`moves`: by sort, ascending cuts with their distances. `searched`: see `_searched`."""
 
-    moves: Mapping[Sort, tuple[int, int]]
+    moves: Mapping[Sort, Sequence[tuple[int, int]]]
     searched: frozenset[Symbol]
 
     def up(self, sort: Sort, index: int, times: int = 1) -> int:
-        cut, distance = self.moves.get(sort, (0, 0))
-        return index if index < cut else index + times * distance
+        """Return the index of a value after so many shifts."""
+        return index + times * sum(d for cut, d in self.moves.get(sort, ()) if cut <= index)
+
+    def is_moved(self, sort: Sort, index: int) -> bool:
+        """Whether a value is at or above a cut."""
+        return self.up(sort, index) != index
 
     def down(self, sort: Sort, index: int, times: int = 1) -> int:
-        """Return the index that `up` maps to this one; -1 in the gap."""
-        cut, distance = self.moves.get(sort, (0, 0))
-        if index < cut:
-            return index
-        return index - times * distance if index - times * distance >= cut else -1
+        """Return the index that `up` maps to this one; -1 in a gap."""
+        for cut, distance in self.moves.get(sort, ()):
+            if index >= cut and (index := index - times * distance) < cut:
+                return -1
+        return index
 
 
 def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock | None:
     """Return a livelock that avoids the goal for a row of the property's variables, or None."""
     shifts = list(islice(_shifts(instance, row), _SHIFTS))
-    space, graph = instance.space, instance.space.graph
+    space, graph = instance.space, instance.space.failing(instance.row_number(row))
     pending = space.pending(instance.row_number(row)) if shifts else {}
     numbers = {space.states[state]: state for state in pending}
-    for shift in shifts:
+    for shift in chain(shifts, (s for s in _observed(instance, row, pending) if s not in shifts)):
         deadline.check()
         rewinds = list(_rewinds(instance, shift, numbers))
         if not rewinds:
@@ -116,7 +126,8 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
             targets[state], by[state] = [*targets[state], target], [*by[state], len(kinds)]
             deliveries[len(kinds)] = steps
             kinds.append(Kind(took, sent))
-        rewound = replace(graph, kinds=kinds, targets=targets, by=by)
+        finite = graph.finite & ~_events_where(instance, shift.is_moved)  # each is a new one
+        rewound = replace(graph, kinds=kinds, targets=targets, by=by, finite=finite)
         part = fair_part(rewound, pending, graph.can)
         if part is None:
             continue
@@ -208,39 +219,79 @@ def _sees_unused(speech: Speech, term: Term, parameters: Sequence[Var]) -> bool:
     return False
 
 
-def _shifts(instance: Instance, row: Row) -> Iterator[_Shift]:
-    """Yield the shifts that leave zero, owners, constants and the property's row unchanged."""
+def _movable(instance: Instance, row: Row, sort: Sort) -> tuple[int, int]:
+    """Return the least cut above zero, the constants and the property's row, and the period."""
     model, layout = instance.asked.model, instance.layout
-    sorts = shiftable(instance.asked)
-    choices = []
+    fixed = [v for s, v in zip(instance.asked.before.arguments, row, strict=True) if s == sort]
+    for symbol in constants(model):
+        fixed += instance.start.functions[symbol].values() if symbol.result == sort else ()
+    least = 1 + max((layout.places[sort][value] for value in fixed), default=0)
+    return least, period(model, sort, layout.size)
+
+
+def period(model: Model, sort: Sort, size: Callable[[Sort], int]) -> int:
+    """Return after how many values the owners of a sort, which take turns, repeat."""
+    return size(model.owners[sort].result) if sort in model.owners else 1
+
+
+def _shifts(instance: Instance, row: Row) -> Iterator[Shift]:
+    """Yield the shifts with at most one cut in each sort."""
+    sorts, choices = shiftable(instance.asked), []
     for sort in sorts:
-        fixed = [v for s, v in zip(instance.asked.before.arguments, row, strict=True) if s == sort]
-        for symbol in constants(model):
-            fixed += instance.start.functions[symbol].values() if symbol.result == sort else ()
-        least = 1 + max((layout.places[sort][value] for value in fixed), default=0)
-        owner, size = model.owners.get(sort), layout.size(sort)
-        period = 1 if owner is None else layout.size(owner.result)  # owners take turns
-        moves = [(c, d) for d in (period, 2 * period) for c in range(least, size - d)]
+        (least, turn), size = _movable(instance, row, sort), instance.layout.size(sort)
+        moves = [((c, d),) for d in (turn, 2 * turn) for c in range(least, size - d)]
         choices.append([None, *moves])
     for chosen in product(*choices):
         if moved := {sort: move for sort, move in zip(sorts, chosen, strict=True) if move}:
-            yield _Shift(moved, frozenset[Symbol]().union(*(sorts[sort] for sort in moved)))
+            yield Shift(moved, frozenset[Symbol]().union(*(sorts[sort] for sort in moved)))
+
+
+def _observed(instance: Instance, row: Row, pending: Mapping[int, Step | None]) -> Iterator[Shift]:
+    """Yield the commonest shifts by which variables grow along paths, each at its own rate.
+
+    The ends of such a path agree in all that has no value of a shiftable sort.
+    """
+    sorts, others, fields = shiftable(instance.asked), 0, list[tuple[Sort, int, int]]()
+    for symbol, cells in instance.layout.cells.items():
+        if cells.start < instance.labels.first and sorts.keys().isdisjoint(symbol.arguments):
+            end, ones = cells.start + cells.width * cells.count, (1 << cells.width) - 1
+            if symbol.result in sorts:
+                fields += ((symbol.result, b, ones) for b in range(cells.start, end, cells.width))
+            else:
+                others |= (1 << end) - (1 << cells.start)
+    states, movable = instance.space.states, {s: _movable(instance, row, s) for s in sorts}
+    counts = Counter[tuple[tuple[Sort, tuple[tuple[int, int], ...]], ...]]()
+    for state in islice(pending, _PATHS) if len(fields) > 1 else ():
+        last, step = states[state], pending[state]
+        while step is not None:
+            first, step = states[step[0]], pending[step[0]]
+            if (first ^ last) & others:
+                continue
+            moves = []
+            for sort, (least, turn) in movable.items():
+                own = {(first >> b & m, last >> b & m) for s, b, m in fields if s == sort}
+                growth = pairwise(((0, 0), *((old, new - old) for old, new in sorted(own))))
+                cuts = tuple(
+                    (cut, more - less) for (_, less), (cut, more) in growth if more != less
+                )
+                if any(cut < least or distance < 0 or distance % turn for cut, distance in cuts):
+                    break
+                moves += [(sort, cuts)] * bool(cuts)
+            else:
+                counts[tuple(moves)] += bool(moves)
+    for moved, _ in (+counts).most_common(_SHIFTS):
+        yield Shift(dict(moved), frozenset[Symbol]().union(*(sorts[sort] for sort, _ in moved)))
 
 
 # --- rewind edges ------------------------------------------------------------------------------
 
 
 def _rewinds(
-    instance: Instance, shift: _Shift, numbers: Mapping[int, int]
+    instance: Instance, shift: Shift, numbers: Mapping[int, int]
 ) -> Iterator[tuple[int, int, list[Step]]]:
     """Yield each rewind among some states: from, to, and deliveries of what it would drop."""
-    layout, graph = instance.layout, instance.space.graph
-    lowered, dropped = _lowering(instance, shift), 0
-    for event in instance.asked.events:
-        cells = layout.cells[event.symbol("can")]
-        for indices in product(*map(range, cells.sizes)):
-            if -1 in map(shift.down, event.columns, indices):
-                dropped |= 1 << cells.bit(indices) - instance.labels.first
+    graph, lowered = instance.space.graph, lowering(instance, shift)
+    dropped = _events_where(instance, lambda sort, index: shift.down(sort, index) < 0)
     for bits, state in numbers.items():
         target = numbers.get(lowered(bits), state)
         if target == state:
@@ -254,7 +305,18 @@ def _rewinds(
             yield state, target, steps
 
 
-def _lowering(instance: Instance, shift: _Shift) -> Callable[[int], int]:
+def _events_where(instance: Instance, test: Callable[[Sort, int], bool]) -> int:
+    """Return the events that have a value, given by its sort and index, that passes a test."""
+    found = 0
+    for event in instance.asked.events:
+        cells = instance.layout.cells[event.symbol("can")]
+        for indices in product(*map(range, cells.sizes)):
+            if any(map(test, event.columns, indices)):
+                found |= 1 << cells.bit(indices) - instance.labels.first
+    return found
+
+
+def lowering(instance: Instance, shift: Shift) -> Callable[[int], int]:
     """Return the function from a shifted copy to its original; -1 for any other state."""
     layout = instance.layout
     initial = top = layout.pack(instance.start)
@@ -293,21 +355,30 @@ def _lowering(instance: Instance, shift: _Shift) -> Callable[[int], int]:
 # --- confirmation by the evaluator ---------------------------------------------------------------
 
 
+def grown(model: Model, start: Structure, sort: Sort, more: int) -> Structure:
+    """Return an initial state with `more` values of an ordered sort, whose owners take turns."""
+    size, owner = len(start.carriers[sort]), model.owners.get(sort)
+    for name in element_names(model, sort, size + more)[size:]:
+        node = None
+        if owner is not None:
+            nodes = list(start.carriers[owner.result])
+            last = start.functions[owner][start.carriers[sort][-1],]
+            node = nodes[(nodes.index(last) + 1) % len(nodes)]
+        start = extend(model, start, sort, name, owner=node)
+    return start
+
+
 class _Run:
     """Repetitions of a cycle that shifts `times` times, in an instance with enough values."""
 
-    def __init__(self, instance: Instance, shift: _Shift, times: int) -> None:
+    def __init__(self, instance: Instance, shift: Shift, times: int) -> None:
         self._instance, self._shift, self._times = instance, shift, times
         model, start = instance.asked.model, instance.start
         reach = max(sum(p.sort in shift.moves for p in a.parameters) for a in model.actions)
         self._last = reach + 1
-        for sort, (_, distance) in shift.moves.items():
-            size, owner = len(start.carriers[sort]), model.owners.get(sort)
-            more = ((self._last + 1) * times + reach) * distance
-            for name in element_names(model, sort, size + more)[size:]:
-                like = start.carriers[sort][-distance]
-                node = None if owner is None else start.functions[owner][like,]
-                start = extend(model, start, sort, name, owner=node)
+        for sort, cuts in shift.moves.items():
+            distance = sum(distance for _, distance in cuts)
+            start = grown(model, start, sort, ((self._last + 1) * times + reach) * distance)
         self.start = start
 
     def shifted(self, step: Taken, times: int) -> Taken:
@@ -338,7 +409,8 @@ class _Run:
             states.append(taken[1])
         look, evaluator = asked.model.actions[-1], machine(asked.model)
         looks = (evaluator.apply(look, state, {}) for state in states[len(prefix) :])
-        if any(row in state.relations[asked.after] for state in looks):
+        reached = [row in state.relations[asked.after] for state in looks]
+        if all(reached[-len(cycle) :]) if asked.always else any(reached):
             return False
         last, times = states[-len(cycle) - 1 :], self._last * self._times
         lowered = [self._lowered(state, times) for state in last]
@@ -397,6 +469,13 @@ class _Run:
             again = _rows(states, sent)
             if any(self._down(event.columns, r, self._last * self._times) is None for r in again):
                 return False
+            for row in _rows(states, took) - again if event.finite else ():
+                places = (
+                    self.start.carriers[s].index(v) if s in self._shift.moves else 0
+                    for s, v in zip(event.columns, row, strict=True)
+                )
+                if not any(map(self._shift.is_moved, event.columns, places)):
+                    return False
             if any((row in again) != event.awaited for row in always - _rows(states, took)):
                 return False
         return True
