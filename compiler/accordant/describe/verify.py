@@ -366,7 +366,7 @@ def _checked(
 
 def _assumes(model: Model, result: Result) -> Iterator[str]:
     """Yield what a `possible` or an `eventually` that holds takes for granted."""
-    if isinstance(result, EventualityResult) and result.status == "holds":
+    if isinstance(result, EventualityResult) and result.status in ("holds", "proved"):
         from accordant.describe.stalls import assumed
 
         yield from assumed(model, result.eventuality)
