@@ -64,6 +64,10 @@ role Node never crashes:
             arm tick
 eventually finishes: forall n: Node: true leads to n.done
 """
+# A constant can tell the rounds apart, so no cycle repeats with greater ones.
+INDEXED = GROWS.replace("role", "const odd(r: Round): bool\nrole").replace(
+    "fast < round", "(odd(round) and fast < round)"
+)
 TOKENS = """
 protocol Tokens
 network at most once, reliable
@@ -146,6 +150,7 @@ REFUTED = {
         "role", "const limit: int\nassume enough: limit >= 5\nrole"
     )
     + FINISHES,
+    "two counters at different rates": GROWS,
     "a livelock on fifo links": LIVELOCK,
     "a livelock that requests drive": INTERRUPTED,
     "a livelock with pending messages in the goal": spec("dial_broken"),
@@ -170,8 +175,8 @@ UNKNOWN = {
         ONE_STEP + f"possible p: forall a, b, c, d: Node: {FOUR} implies a.done\n",
         "the formula holds in every state",
     ),
-    "one node finishes, two count for ever": (GROWS, "needs another Round"),
-    "only three nodes count for ever": (GROWS.replace("Node < 2", "Node < 3"), "with 3 Node"),
+    "one node finishes, two count for ever": (INDEXED, "needs another Round"),
+    "only three nodes count for ever": (INDEXED.replace("Node < 2", "Node < 3"), "with 3 Node"),
     "one node finishes, two fill their links": (FLOOD, "needs another place on a full link"),
 }
 
