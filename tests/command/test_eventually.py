@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -47,7 +48,9 @@ def test_it_is_there_as_data() -> None:
 
 @pytest.mark.ci
 def test_skipped_instances_are_in_the_last_line_json_and_junit():
-    line = ("verify", "two_phase_commit", "--only=ended", "--liveness-states=1100")
+    text = (ROOT / "specs/two_phase_commit.accord").read_text()
+    Path("commit.accord").write_text(re.sub(r"    proof:\n(?:     .*\n)+", "", text))
+    line = ("verify", "commit.accord", "--only=ended", "--liveness-states=1100")
     told = run(*line, "--junit=j.xml")
     assert told.code == 0
     assert "; 4 instances skipped (" in told.out.splitlines()[-1]

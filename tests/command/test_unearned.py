@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from pathlib import Path
 
@@ -291,7 +292,12 @@ def test_possible_warns_where_lost_messages_block_it(text, warned):
 @pytest.mark.ci
 @pytest.mark.parametrize(("name", "warned"), [("prevote_broken", True), ("prevote_fixed", False)])
 def test_an_election_that_one_lost_message_blocks(name, warned):
-    _, claim = claim_of(spec(name), "--only=gets_a_leader", "--size=Node=2")
+    text = re.split(r"\n(?:eventually|possible) ", spec(name))[0] + (
+        "\npossible gets_a_leader:\n"
+        "    total Node > 1 and (exists q: Majority: forall n in q: n is up)\n"
+        "    implies exists n: Node: n is up and n.mode = Leader\n"
+    )
+    _, claim = claim_of(text, "--only=gets_a_leader", "--size=Node=2")
     assert (claim["status"], claim["warning"] is not None) == ("holds", warned)
 
 
