@@ -15,7 +15,7 @@ def _listed(names: Iterable[str]) -> str:
     return f"{', '.join(others)} and {last}" if others else last
 
 
-def assumed(model: Model, claim: Eventuality) -> Iterator[str]:
+def assumed(model: Model, claim: Eventuality, *, proved: bool) -> Iterator[str]:
     """Yield what a claim that holds assumes beyond ordinary fairness, and how it is bounded."""
     requests = {request.name for request in model.requests}
     for name in claim.fair:
@@ -29,6 +29,10 @@ def assumed(model: Model, claim: Eventuality) -> Iterator[str]:
 
     yield "assumes a stable network: faults end, messages precede timeouts, timers keep delays"
     yield "a stable network hides livelocks in which two timers always fire together"
+    if proved:
+        return
+    if any(a.delay[1] < b.delay[0] < b.delay[1] for a in model.timers for b in model.timers):
+        yield "assumes that a slower timer with random delays does not win the same race for ever"
     fresh = (v.sort for action in model.actions for v in action.fresh)
     if raised := [sort.name for sort in fresh if sort != model.positions]:
         yield f"sizes bound {_listed(raised)} until it is stable; then steps take the next value"

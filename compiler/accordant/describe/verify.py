@@ -369,7 +369,7 @@ def _assumes(model: Model, result: Result) -> Iterator[str]:
     if isinstance(result, EventualityResult) and result.status in ("holds", "proved"):
         from accordant.describe.stalls import assumed
 
-        yield from assumed(model, result.eventuality)
+        yield from assumed(model, result.eventuality, proved=result.status == "proved")
     if not isinstance(result, PossibilityResult) or result.status != "holds":
         return
     granted = ["any request can be made"] * bool(model.requests)
