@@ -151,7 +151,7 @@ def test_a_dead_sender_does_not_block_the_transfer(
 ) -> None:
     async def body() -> None:
         asked: list[str] = []
-        files = Files(tmp_path, lambda peer, _: bool(asked.append(peer)))
+        files = Files(tmp_path, lambda peer, _: not asked.append(peer))
         wanted = [File(f"{number:064}", 1, 1) for number in range(50)]
         first = files.fetch("dead", wanted)
         second = files.fetch("successor", wanted)
@@ -168,6 +168,25 @@ def test_a_dead_sender_does_not_block_the_transfer(
             asked == ["successor"] * snapshot_files.AT_ONCE * snapshot_files.TRIES
         )  # not per file
 
+    run(body())
+
+
+def test_a_busy_link_loses_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    class Busy(Kept):
+        attempts = 0
+
+        def send(self, peer: str, body: bytes) -> bool:
+            self.attempts += 1
+            return self.attempts > 3 and super().send(peer, body)
+
+    async def body() -> None:
+        sender, receiver = Busy(tmp_path / "sender"), Busy(tmp_path / "receiver")
+        sender.others["s1"], receiver.others["s1"] = receiver.files, sender.files
+        file = File(await sender.files.write(b"part"), 4, 1)
+        assert await receiver.files.fetch("s1", [file])
+        assert await receiver.files.read(file) == b"part"
+
+    monkeypatch.setattr(snapshot_files, "TRIES", 1)
     run(body())
 
 

@@ -251,11 +251,12 @@ def test_a_large_state_is_sent_in_files_to_who_was_away(tmp_path: Path) -> None:
             await cluster.restart("s3")
             late = connect_async(port=cluster.clients("s3").port)
             async with asyncio.timeout(60):
-                while (await late.info("raft"))["raft_base"] < 60:
+                while (await late.info("raft"))["raft_applied"] < 120:  # one entry per pipeline
                     await asyncio.sleep(0.05)
                 assert await late.dbsize() == 9000
                 # It answers by itself when there is much to answer.
                 found = await late.mget([f"key{number}" for number in range(9000)])
+                assert (await late.info("raft"))["raft_base"] >= 60
             assert found == [b"a" * 1000] * 3000 + [b"b" * 1000] * 6000
             await cluster.restart("s1")
             async with asyncio.timeout(60):

@@ -31,6 +31,7 @@ PATIENCE: Final = 10.0
 """Seconds after which a file is asked for again."""
 TRIES: Final = 3
 AT_ONCE: Final = 2
+_POLL: Final = 0.01
 MOST_RESERVE: Final = 64 * 1024 * 1024
 _PART: Final = 8
 _NAME: Final = 64
@@ -181,9 +182,9 @@ class Files:
         for _ in range(TRIES):
             answer = asyncio.get_running_loop().create_future()
             self._fetched[name] = answer
-            self._send(peer, ASK + name.encode())
             try:
                 async with asyncio.timeout(PATIENCE):
+                    await self._post(peer, ASK + name.encode())
                     return bool(await answer)
             except TimeoutError:
                 continue
@@ -201,7 +202,14 @@ class Files:
             data = await self.read(File(name, 0, 0)) if name.isalnum() else b""
         except ImageError:
             data = b""
-        self._send(peer, GIVE + name.encode() + data)
+        with suppress(TimeoutError):  # the peer asks again
+            async with asyncio.timeout(PATIENCE):
+                await self._post(peer, GIVE + name.encode() + data)
+
+    async def _post(self, peer: str, body: bytes) -> None:
+        """Send as soon as the link takes bytes: it may be busy with the previous file."""
+        while not self._send(peer, body):
+            await asyncio.sleep(_POLL)
 
     def take(self, body: bytes) -> None:
         """Take a file that another node has sent."""
