@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import random
 import re
 import shutil
 import time
@@ -14,6 +15,7 @@ from typing import Any
 import pytest
 from accordant.conformance.recorded import read_recording, trace_files
 from accordant_runtime.cluster import Cluster, ClusterFailure, NodeDown
+from accordant_runtime.cluster.plan import Layout, configure
 from accordant_runtime.codec import Codec
 from accordant_runtime.host.certificates import make_authority, make_node
 from accordant_runtime.host.config import read_config
@@ -361,3 +363,20 @@ def test_what_makes_no_sense_is_refused(tmp_path: Path) -> None:
 def test_a_cluster_that_cannot_be(tmp_path: Path, nodes: Any, text: str) -> None:
     with pytest.raises(ClusterFailure, match=text):
         asyncio.run(Cluster(PAXOS, nodes, data=tmp_path).start())
+
+
+def test_another_cluster_does_not_take_the_port_of_a_node_that_is_down(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def body() -> None:
+        async with Cluster(PAXOS, SMALL) as cluster:
+            node = cluster.members[0]
+            await cluster.kill(node)
+            port = cluster.config.nodes[node].clients.port
+            drawn, draw = [port], random.randrange
+            monkeypatch.setattr(random, "randrange", lambda *a: drawn.pop() if drawn else draw(*a))
+            other = configure(load(PAXOS), SMALL, Layout(tmp_path), tls=False, constants={})
+            assert not drawn
+            assert port not in {one.address.port for one in other.nodes.values()}
+
+    asyncio.run(body())

@@ -16,7 +16,7 @@ import shutil
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from itertools import chain, combinations
 from pathlib import Path
 from types import TracebackType
@@ -103,6 +103,7 @@ class Cluster(Membership):
         self._temporary = data is None
         self._data = data
         self._lock: DirectoryLock | None = None
+        self.reserved_ports = ExitStack()
         self._app = app
         self._tls = tls
         self._trace = trace
@@ -187,6 +188,7 @@ class Cluster(Membership):
             tls=self._tls,
             constants=self._constants,
             shared=self._shared,
+            reserved=self.reserved_ports,
         )
         self._launch = Launch(
             "",
@@ -257,6 +259,7 @@ class Cluster(Membership):
                 await link.close()
             self._links.clear()
         finally:
+            self.reserved_ports.close()
             if self._lock is not None:
                 self._lock.close()
             if self._temporary and self._data is not None:

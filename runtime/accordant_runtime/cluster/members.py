@@ -109,7 +109,8 @@ async def _start(cluster: Any, role: str | None, constants: Mapping[str, object]
     numbers = (re.fullmatch(rf"{re.escape(prefix)}(\d+)", id) for id in config.everyone)
     id = f"{prefix}{1 + max((int(found[1]) for found in numbers if found), default=0)}"
     with refusing(cluster.layout):
-        await _adopt(cluster, new_node(module, cluster.layout, config, id, role, constants))
+        ports = cluster.reserved_ports
+        await _adopt(cluster, new_node(module, cluster.layout, config, id, role, constants, ports))
     await cluster.restart(id)
     return id
 

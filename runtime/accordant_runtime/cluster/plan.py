@@ -20,7 +20,7 @@ import shutil
 import socket
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -129,11 +129,13 @@ def configure(
     tls: bool,
     constants: Mapping[str, Mapping[str, object]],
     shared: Mapping[str, object] | None = None,
+    reserved: ExitStack | None = None,
 ) -> ClusterConfig:
     """Write `cluster.toml`, and the certificates that are missing; return the config.
 
     The caller holds the directory. For a new cluster, the nodes' data is created as well.
-    Constants that are not given are those that `cluster.toml` has already.
+    Constants that are not given are those that `cluster.toml` has already. Other local clusters
+    avoid its ports until `reserved` is closed.
     Raises `ClusterFailure` if the cluster cannot be as asked for, or the directory has another.
     """
     try:
@@ -168,7 +170,7 @@ def configure(
                 )
                 for (id, role), new in zip(members.items(), given.values(), strict=True)
             }
-        addresses = _addresses(members, old)
+        addresses = _addresses(members, old, reserved)
         configs = {
             id: NodeConfig(
                 id,
@@ -218,15 +220,13 @@ def new_node(
     id: NodeId,
     role: str,
     constants: Mapping[str, object],
+    reserved: ExitStack | None = None,
 ) -> ClusterConfig:
     """Create a joiner's data and certificate, and return the config that has it."""
     roles = {node.id: node.role for node in config.everyone.values()} | {id: role}
     given = constants_by_node(module, roles, {id: constants})[id]
     with ExitStack() as stack:
-        for node in config.nodes.values():  # one that is down will want its ports again
-            for address in (node.address, node.clients, node.metrics):
-                _free(stack, address)
-        first, second, third = (_free(stack, None) for _ in range(3))
+        first, second, third = (_free(stack, None, reserved or stack) for _ in range(3))
     given = {name: value for name, value in given.items() if value is not None}
     node = NodeConfig(id, role, first, second, third, given, join=True)
     config = replace(config, nodes={**config.nodes, id: node})
@@ -343,7 +343,7 @@ def _write(path: Path, config: ClusterConfig) -> None:
 
 
 def _addresses(
-    members: Iterable[NodeId], old: ClusterConfig | None
+    members: Iterable[NodeId], old: ClusterConfig | None, reserved: ExitStack | None
 ) -> dict[NodeId, tuple[Address, Address, Address]]:
     """Return three addresses a node: for peers, for clients, for metrics."""
     found: dict[NodeId, tuple[Address, Address, Address]] = {}
@@ -353,16 +353,17 @@ def _addresses(
             wanted = (
                 [None] * 3 if before is None else [before.address, before.clients, before.metrics]
             )
-            first, second, third = (_free(stack, address) for address in wanted)
+            first, second, third = (_free(stack, one, reserved or stack) for one in wanted)
             found[id] = (first, second, third)
     return found
 
 
-def _free(stack: ExitStack, wanted: Address | None) -> Address:
+def _free(stack: ExitStack, wanted: Address | None, reserved: ExitStack) -> Address:
     """Return an address that nobody uses, `wanted` if possible; it is kept until `stack` ends.
 
     New ones lie outside the range from which the system takes ports for outgoing connections. So
-    none of these takes the port of a node while that is down.
+    none of these takes the port of a node while that is down. Nor does another local cluster: until
+    `reserved` ends, the UDP port of the same number is bound as a mark, which leaves TCP free.
     """
     tries = (random.randrange(_LOWEST, _HIGHEST) for _ in range(_TRIES))
     for port in tries if wanted is None else (wanted.port, *tries):
@@ -371,11 +372,10 @@ def _free(stack: ExitStack, wanted: Address | None) -> Address:
             # As the node binds it: earlier connections to it may not be forgotten yet. For a new
             # port that would not do: two sockets may have one as long as neither listens.
             taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
+        with suppress(OSError):
             taken.bind((HOST, port))
-        except OSError:
-            continue
-        return Address(HOST, port)
+            reserved.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind((HOST, port))
+            return Address(HOST, port)
     raise ClusterFailure("there is no free port on the loopback")
 
 
