@@ -7,6 +7,10 @@ needs no check of its own to obey the limit, and cannot mistake the interruption
 
 Python runs signal handlers only in the main thread and between calls into C. Code that calls a
 solver should pass it `time_left()`; if a call does not return, `last_resort` is what remains.
+
+A limit that steers a search counts work instead, so that the search takes the same path on any
+machine. Solvers and samplers `spend` their own counts of steps, scaled so that one unit of work
+takes about a second.
 """
 
 from __future__ import annotations
@@ -18,6 +22,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
+from copy import copy
 from traceback import walk_stack
 from types import FrameType
 from typing import Final, TypeVar
@@ -43,20 +48,56 @@ class OutOfTime(AccordantError):
     """The deadline passed, or so much was done as is allowed, before there was an answer."""
 
 
+class Meter:
+    """The work `done` in one context. `pause` is called whenever it is `due` or more."""
+
+    def __init__(self, pause: Callable[[], object] = lambda: None) -> None:
+        self.done, self.due, self.pause = 0.0, float("inf"), pause
+
+
+METER: Final[ContextVar[Meter]] = ContextVar("meter")
+
+
+def meter() -> Meter:
+    """Return the meter of the current context."""
+    if (own := METER.get(None)) is None:
+        METER.set(own := Meter())
+    return own
+
+
+def spend(work: float) -> None:
+    """Count some work. Other searches may take a turn before this returns."""
+    own = meter()
+    own.done += work
+    if own.done >= own.due:
+        own.pause()
+
+
 class Deadline:
     """A point in time to stop at; `seconds` None is never."""
 
     def __init__(self, seconds: float | None) -> None:
         self._end = None if seconds is None else time.monotonic() + seconds
+        self._work: tuple[tuple[Meter, float], ...] = ()
 
     @property
     def remaining(self) -> float:
-        """The seconds left; infinite where there is no end."""
+        """The seconds left; infinite where there is no end, and none once the work is used up."""
+        if self._work and any(own.done >= most for own, most in self._work):
+            return 0.0
         return float("inf") if self._end is None else self._end - time.monotonic()
 
     def within(self, seconds: float) -> Deadline:
         """Return the earlier of this deadline and `seconds` from now."""
-        return Deadline(min(self.remaining, seconds))
+        earlier = Deadline(min(self.remaining, seconds))
+        earlier._work = self._work
+        return earlier
+
+    def after_work(self, work: float) -> Deadline:
+        """Return the earlier of this deadline and the end of so much more work."""
+        earlier, own = copy(self), meter()
+        earlier._work = (*self._work, (own, own.done + work))
+        return earlier
 
     def check(self) -> None:
         """Raise `OutOfTime` if it has passed."""
@@ -129,6 +170,11 @@ def limited(seconds: float | None, work: Callable[[], _Result]) -> _Result:
         finally:
             watchdog.stop()
             signal.signal(signal.SIGVTALRM, outer or signal.SIG_DFL)
+
+
+def detached(work: Callable[[], _Result]) -> _Result:
+    """Do work that an enclosing `limited` may interrupt, although it has a stack of its own."""
+    return work()
 
 
 def unless(event: threading.Event, work: Callable[[], _Result]) -> _Result | None:
@@ -248,7 +294,7 @@ def _may_interrupt(frame: FrameType) -> bool:
         return False
     work = None
     for caller, _ in walk_stack(frame):
-        if caller.f_code is limited.__code__:
+        if caller.f_code is limited.__code__ or caller.f_code is detached.__code__:
             # What `limited` does before and after the work is not to be interrupted.
             own = (__name__, "threading", "contextlib", "signal")
             return work is not None and work.f_globals.get("__name__") not in own

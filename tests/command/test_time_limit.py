@@ -115,7 +115,7 @@ def test_an_interrupted_verification_is_unknown(spec, monkeypatch, capsys, tmp_p
         ("verify", "frontend.lower"),
         ("build", "frontend.lower"),
         ("infer", "frontend.lower"),
-        ("infer", "inference.find.vocabulary"),
+        ("infer", "inference.counterexample_sources.vocabulary"),
         ("explore", "modelcheck.explicit.exhaustive.begin"),
         ("explore", "modelcheck.explicit.exhaustive.NativeVisit"),
     ],

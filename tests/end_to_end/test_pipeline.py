@@ -6,13 +6,13 @@ takes thousands of them.
 
 from __future__ import annotations
 
-import time
 from dataclasses import replace
 from itertools import islice
 from random import Random
 
 import pytest
 from accordant.cache import Cache
+from accordant.deadline import Deadline
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
 from accordant.prove.facts import prove_facts, usable
@@ -63,14 +63,14 @@ def go_briefly(text: str, seconds: float, cache: Cache | None = None) -> tuple[O
     digests = {hypothesis.name: hypothesis.digest for hypothesis in work.properties}
     Random(text).shuffle(false)
     for task in false[:_REFUTED]:
-        finding = prover.prove(task, "quick", (), time.monotonic() + 0.75 * seconds / _REFUTED)
+        finding = prover.prove(task, "quick", (), Deadline(0.75 * seconds / _REFUTED))
         excuses = {digests[name] for name in refuted(task.obligation) or ()}
         assert finding.status != "unsat" or finding.core & excuses, task.obligation.name
         asked += 1
     Random(text).shuffle(others)
-    deadline = time.monotonic() + 0.25 * seconds
+    deadline = Deadline(0.25 * seconds)
     for task in others:
-        if time.monotonic() < deadline:
+        if deadline.remaining > 0:
             proved += prover.prove(task, "quick", (), deadline).status == "unsat"
     return observed, asked, proved
 

@@ -1,7 +1,9 @@
 """Inference for replicated sets and registers, whose lemmas are clauses about tagged rows."""
 
+from contextlib import suppress
+
 import pytest
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.clauses.refinement import refinement_of
@@ -98,8 +100,10 @@ def test_random_executions_of_a_spec_with_quorums_of_a_set():
 @pytest.mark.ci
 def test_clauses_about_lists_of_records_compile():
     one = bare(ROOT / "tests/inference/lists/retries.accord")
-    search = refinement_of(Templates(one.model), sizes.first(one.model), 0, Deadline(None), print)
-    search.search(10.0)
+    deadline = Deadline(None).after_work(12)
+    search = refinement_of(Templates(one.model), sizes.first(one.model), 0, deadline, print)
+    with suppress(OutOfTime):
+        search.run((), print)
     printed = declarations(one.model, search.hints)
     assert printed
     assert len(extended(one, printed).model.properties) == len(one.model.properties) + len(printed)

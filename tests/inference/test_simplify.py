@@ -4,7 +4,6 @@ import pytest
 from accordant.diagnostics import Source
 from accordant.finite.integers import has_computed_values
 from accordant.frontend import compile_source
-from accordant.inference.find import Found
 from accordant.inference.logs.shape import find_log
 from accordant.inference.simplify import simplifications
 from accordant.model.slicing import Slice, weakened
@@ -95,9 +94,8 @@ def test_a_rewritten_election_has_the_symbols_of_the_plain_one(name):
 @pytest.mark.ci
 @pytest.mark.parametrize("name", ["statistic", "counted", "integers"])
 def test_the_lemmas_are_proved_on_the_rewritten_spec(name, monkeypatch):
-    monkeypatch.setattr(
-        "accordant.inference.find._NumericFinding.result", lambda _: Found((), False)
-    )
+    monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.find.Clauses.is_wanted", False)
     assert is_proved(rewritten(ELECTION, *ELECTIONS.get(name, INTEGERS)))
 
 

@@ -1,10 +1,10 @@
 """The prover follows its tables of attempts, and the benchmark counts what each row proves."""
 
-import time
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from accordant.deadline import Deadline
 from accordant.prove.assumed import work_of
 from accordant.prove.attempts import TABLES
 from accordant.prove.engines import Engines, Outcome
@@ -33,7 +33,7 @@ def made(monkeypatch, table, effort, answer="unknown", hinted=False):
 
     monkeypatch.setattr(Engines, "run", run)
     assert prover.table(task) == table
-    return prover.prove(task, effort, (), time.monotonic() + 600), found
+    return prover.prove(task, effort, (), Deadline(600)), found
 
 
 @pytest.mark.parametrize("table", SPECS)

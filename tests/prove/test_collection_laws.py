@@ -1,10 +1,10 @@
 """The laws and rewriting rules for lists and maps hold on random values, and carry proofs."""
 
-import time
 from collections.abc import Iterator
 from random import Random
 
 import pytest
+from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.ranges import with_ranges
 from accordant.finite.structure import Structure, Value
@@ -182,7 +182,7 @@ def _proved(claim: Term) -> bool:
     closed, step = forall(sorted(free_variables(claim), key=str), claim), Transition(None, (), {})
     task = step.task(Obligation("initial", "claim", None), step.after(closed))
     prover = Prover(Theory((), (), (), (), {}, SORTS), 0)
-    return prover.prove(task, "quick", (), time.monotonic() + 60).status == "unsat"
+    return prover.prove(task, "quick", (), Deadline(60)).status == "unsat"
 
 
 def _if(*parts: Term) -> Term:

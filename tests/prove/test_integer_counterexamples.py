@@ -138,7 +138,7 @@ assume different: forall a, b: Node: a.capacity = b.capacity implies a = b
 def test_constants_for_a_simulation_may_leave_the_range() -> None:
     model = model_of(CAPACITIES.replace("CONDITION", "capacity % 100 = 50"))
     (capacity,) = constants(model)
-    states = list(islice(fitting(model, {"Node": 3}, {}, 60), 4))
+    states = list(islice(fitting(model, {"Node": 3}, {}, Deadline(60)), 4))
     assert len({state.fingerprint() for state in states}) == 4
     for state in states:
         values = set(state.functions[capacity].values())

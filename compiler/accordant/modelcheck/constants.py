@@ -53,7 +53,7 @@ def _of_constants(action: Action, known: frozenset[Symbol]) -> Iterator[Term]:
 
 
 def fitting(
-    model: Model, totals: Mapping[str, int], parameters: Mapping[str, int], seconds: float
+    model: Model, totals: Mapping[str, int], parameters: Mapping[str, int], deadline: Deadline
 ) -> Iterator[Structure]:
     """Yield states with constants that fulfil the assumptions, other ones each time, without end.
 
@@ -63,7 +63,7 @@ def fitting(
     formulas = assumed_of_constants(model)
     if not formulas:
         return
-    deadline, chance = Deadline(seconds), random.Random(0)
+    chance = random.Random(0)
     still = _rigid(model, formulas)
     size = max(_VALUES, *totals.values()) + 1
     sizes = tuple((name, totals.get(name, size)) for name in sized_sorts(still))

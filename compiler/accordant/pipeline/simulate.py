@@ -20,7 +20,7 @@ from accordant_runtime.simulation.mixed import mixture_of
 
 from accordant.conformance import CheckingError
 from accordant.conformance.coverage import unfired
-from accordant.deadline import OutOfTime, limited, time_left
+from accordant.deadline import Deadline, OutOfTime, limited, time_left
 from accordant.describe.common import header
 from accordant.describe.simulate import run_again, simulation
 from accordant.document import runs
@@ -200,7 +200,7 @@ def _choices(
     cluster = make_cluster(module, sizes)
     members = by_role(module, cluster)
     totals = {role: len(ids) for role, ids in members.items()}
-    states = fitting(model, totals, parameters(module, cluster), _CHOOSING)
+    states = fitting(model, totals, parameters(module, cluster), Deadline(_CHOOSING))
     choices = tuple(encoded(model, state, module, members) for state in islice(states, _CHOICES))
     for change in mixture.changes if (mixture := mixture_of(module)) else ():
         for constants in (constants for choice in choices for constants in choice.values()):

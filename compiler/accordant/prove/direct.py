@@ -21,6 +21,7 @@ from typing import Any, Final, NamedTuple
 
 import z3
 
+from accordant.deadline import spend
 from accordant.model.forms import Names, instantiate, rename, transform
 from accordant.model.sorts import DeclaredSort, QuorumSort, RoleSort
 from accordant.model.term import (
@@ -159,6 +160,7 @@ class Direct:
                 assume(solver, one.formula, label)
             answer = solver.check()
             self.steps = solver.statistics().get_key_value("rlimit count")
+            spend(0.03 + 3e-7 * self.steps)
             if answer != z3.unsat:
                 return None
             core = core.union(str(literal) for literal in solver.unsat_core())

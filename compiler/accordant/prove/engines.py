@@ -19,6 +19,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 import z3
 
+from accordant.deadline import spend
 from accordant.model.term import (
     BOOL,
     INT,
@@ -54,6 +55,9 @@ from accordant.prove.sums import abstracted, with_witnesses
 from accordant.prove.theory import Theory
 from accordant.prove.translate import Translator, assume
 from accordant.prove.triggers import Form, Matching, noticed
+
+LONGEST: Final = 1e6
+"""The seconds for an attempt that has no time limit."""
 
 _INSTANCES = 120  # at most so many instances of totality in one attempt
 _ITERATIONS = 4  # of Z3's model-based instantiation with lists or maps, per `SMALL` of budget
@@ -232,6 +236,7 @@ class Engines:
                     total.append(self._formula(_total(symbol), form, total_digest(symbol)))
                 assume(solver, z3.And(total), total_digest(symbol))
         answer = self._ask(solver)
+        spend(0.01 + 2.5e-7 * solver.statistics().get_key_value("rlimit count"))
         if answer == z3.unsat:
             core = frozenset(str(literal) for literal in solver.unsat_core())
             return Outcome("unsat", core)

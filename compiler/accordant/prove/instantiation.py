@@ -25,6 +25,7 @@ from typing import Literal, NamedTuple
 
 import z3
 
+from accordant.deadline import spend
 from accordant.finite.compiled import Program
 from accordant.finite.indexes import Indexes
 from accordant.finite.normal import Normalizer
@@ -185,10 +186,17 @@ class Instantiation:
 
         After `unknown` it may be run again, and goes on until all runs have taken `work`.
         """
-        while (
-            not self._hopeless
-            and work > self._terms + self._steps // _STEPS + self._looked // _LOOKED
-        ):
+        before = self._work
+        result = self._run(deadline, horizon, work)
+        spend(0.01 + (self._work - before) / WORK)
+        return result
+
+    @property
+    def _work(self) -> int:
+        return self._terms + self._steps // _STEPS + self._looked // _LOOKED
+
+    def _run(self, deadline: float, horizon: int, work: int) -> Result:
+        while not self._hopeless and work > self._work:
             answer = self._check() if time.monotonic() < deadline else z3.Z3_L_UNDEF
             if answer == z3.Z3_L_FALSE:
                 return self._proof({self._digests[atom] for atom in self._core()})

@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
+from accordant.deadline import Deadline
 from accordant.model.system import Model
 from accordant.model.term import And, Implies, Quantified
 from accordant.prove.assumed import work_of
@@ -58,7 +59,8 @@ def _again(
     deadline: float,
 ) -> Profiled:
     counts = Counts(0, Counter())
-    finding = Prover(replace(theory, hints=()), seed, counts).prove(task, "long", (), deadline)
+    end = Deadline(deadline - time.monotonic())
+    finding = Prover(replace(theory, hints=()), seed, counts).prove(task, "long", (), end)
     names = {h.digest: h.name for h in (*theory.axioms, *theory.properties)}
     counted: Counter[str] = Counter()
     for label, times in counts.instances.items():

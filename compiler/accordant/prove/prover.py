@@ -18,9 +18,10 @@ from itertools import groupby
 from random import Random
 from typing import Literal, assert_never
 
+from accordant.deadline import Deadline
 from accordant.model.term import INT
 from accordant.prove.attempts import SHORT, TABLES, Attempt
-from accordant.prove.engines import Counts, Engines
+from accordant.prove.engines import LONGEST, Counts, Engines
 from accordant.prove.obligations import Task, has_integers, opened
 from accordant.prove.selection import Hypotheses, Selector
 from accordant.prove.sum_lemmas import Depth
@@ -59,9 +60,9 @@ class Prover:
         return "integers" if integers else "first-order"
 
     def prove(
-        self, task: Task, effort: Effort, near: Iterable[frozenset[str]], deadline: float
+        self, task: Task, effort: Effort, near: Iterable[frozenset[str]], deadline: Deadline
     ) -> Finding:
-        """Try to prove `task` until `deadline` (of `time.monotonic`).
+        """Try to prove `task` until `deadline`.
 
         `near` are cores of earlier proofs of the same formulas, possibly with other hypotheses.
         """
@@ -82,7 +83,7 @@ class Prover:
         effort: Effort,
         cores: Sequence[frozenset[str]],
         left_out: frozenset[str],
-        deadline: float,
+        deadline: Deadline,
     ) -> Finding:
         usable = tuple(h for h in self._selector.usable(task) if h.name not in left_out)
         table, engines = self.table(task), self._engines
@@ -103,7 +104,7 @@ class Prover:
         too_few = 0  # the depth of lemmas about sums with which the solver has found a state
         made = set[object]()
         for attempt, hypotheses in self._attempts(task, rows, usable, cores):
-            left = deadline - time.monotonic()
+            left = min(deadline.remaining, LONGEST)
             if left <= 0:
                 return Finding("late", frozenset(), "out of time", 0.0)
             model_based = attempt.is_model_based

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from accordant.deadline import Deadline
 from accordant.prove.attempts import Attempt
 from accordant.prove.collection_laws import Strength
-from accordant.prove.engines import Engines
+from accordant.prove.engines import LONGEST, Engines
 from accordant.prove.obligations import Hypothesis, Obligations, Task, has_sums
 from accordant.prove.selection import Hypotheses, Selector
 from accordant.prove.sum_lemmas import Depth
@@ -16,9 +16,6 @@ from accordant.prove.theory import Theory
 
 _BUDGET = 300_000
 """The solver's steps for one query, times the square of the depth."""
-
-_LONGEST = 3600.0
-"""The solver's time limit where the search has none."""
 
 
 class Strategy(NamedTuple):
@@ -65,7 +62,7 @@ class Queries:
         if (task.digest, hypotheses, attempt) in self._failed:
             return None
         deadline.check()
-        outcome = self._engines.run(task, hypotheses, attempt, min(deadline.remaining, _LONGEST))
+        outcome = self._engines.run(task, hypotheses, attempt, min(deadline.remaining, LONGEST))
         if outcome.status == "unsat":
             return outcome.core
         deadline.check()

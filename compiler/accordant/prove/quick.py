@@ -12,6 +12,7 @@ from typing import Any
 
 import z3
 
+from accordant.deadline import spend
 from accordant.model.term import FALSE, Term
 from accordant.prove.allocator import keep_memory
 from accordant.prove.obligations import Hypothesis, Task
@@ -49,6 +50,7 @@ class Quick:
                 z3.Z3_solver_assert(context, solver.solver, formula.as_ast())
             atoms = (z3.Ast * len(given))(*(atom.as_ast() for atom, _ in given))
             answer = z3.Z3_solver_check_assumptions(context, solver.solver, len(given), atoms)
+            spend(0.01 if answer == z3.Z3_L_UNDEF else 3e-3)
             if answer == z3.Z3_L_UNDEF:  # a solver that was cut short can crash in a later check
                 self._solver = self._new_solver()
             if answer != z3.Z3_L_FALSE:

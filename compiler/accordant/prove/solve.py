@@ -22,6 +22,7 @@ from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool
 
 from accordant.cache import Cache
+from accordant.deadline import Deadline
 from accordant.prove.cache_keys import Seals
 from accordant.prove.obligations import Obligations, Task, total_digest
 from accordant.prove.theory import Theory
@@ -214,12 +215,13 @@ def _findings(
     waiting = deque(indices)
     if alone or (pool is None and effort == "quick"):
         prover, until = Prover(theory, seed), time.process_time() + _ALONE
+        end = Deadline(deadline - time.monotonic())
         if not alone:
             waiting = deque(sorted(indices, key=lambda index: len(work.tasks[index].symbols)))
         while waiting and (alone or time.process_time() < until):
             index = waiting.popleft()
             if wanted(index):
-                yield index, prover.prove(work.tasks[index], effort, near(index), deadline)
+                yield index, prover.prove(work.tasks[index], effort, near(index), end)
     if not waiting:
         return
     yield from _shared(

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from accordant.deadline import Deadline
 from accordant.prove.obligations import Task
 from accordant.prove.prover import Effort, Finding, Prover, Theory
 
@@ -34,7 +34,7 @@ def begin(setup: Setup) -> Callable[[Question], Finding]:
     prover = Prover(setup.theory, setup.seed)
 
     def answer(question: Question) -> Finding:
-        deadline = time.monotonic() + question.seconds
+        deadline = Deadline(question.seconds)
         return prover.prove(question.task, question.effort, question.near, deadline)
 
     return answer

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property, partial
 from itertools import starmap
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline
 from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
 from accordant.inference.clauses.cause import Cause
@@ -80,7 +80,7 @@ def refinement_of(
     model = templates.model
     log(f"looking at short executions with {scope.describe(model)}, and more")
     walks = Walks(model, scope, templates.literals, seed, varied=True)
-    states = walks.states(_WALKS, deadline.within(deadline.remaining / 8), _STEPS)
+    states = walks.states(_WALKS, deadline, _STEPS)
     found = Refinement(model, deadline, Separation(templates, states, seed, deadline), log)
     found.false = {c for c in found.wanted if not isinstance(c, Lemma) and c.name in walks.broken}
     return found
@@ -94,24 +94,10 @@ class Refinement(Houdini):
     ) -> None:
         super().__init__(model, deadline)
         self.mined: Sequence[Lemma] = ()
-        self._separation, self._log, self._pause = separation, log, deadline
+        self._separation, self._log = separation, log
         self._instances = [_Instance(self._model, scope, deadline) for scope in _scopes(model)]
         self._corollaries = {p for p in model.properties if _has_universal_premise(p.formula)}
         self._compiled: dict[Lemma, Callable[[Structure], object]] = {}
-
-    def search(self, seconds: float) -> bool:
-        """Search for about so long; return whether all claims are proved, or known to be false.
-
-        A further call goes on with the lemmas that are left. Raises `OutOfTime` at the deadline.
-        """
-        self._pause = Deadline(seconds)
-        self.hints = [lemma for lemma in self.hints if lemma not in self.dropped]
-        try:
-            self.run((), self._log)
-        except OutOfTime:  # also if an instance is too large to be grounded
-            self.deadline.check()
-            return False
-        return self.false.issuperset(self.open)
 
     def _discharge(self, claim: Claim, task: Task, needed: Sequence[Claim]) -> bool:
         action = task.obligation.action
@@ -138,7 +124,7 @@ class Refinement(Houdini):
         for number, instance in enumerate(self._instances):
             # Beyond the first instance, a proof takes less time than finding that there is no CTI.
             while not prove(_STRATEGIES[:number]):
-                self._pause.check()
+                self.deadline.check()
                 # The pool lacks a lemma that says the same as a property.
                 given = self._pool if action else self._assumable(self.hints)
                 if (cause := instance.cti(claim, action, given)) is None:

@@ -15,7 +15,7 @@ from functools import cached_property, reduce
 from itertools import accumulate, chain, product
 from operator import or_
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 from accordant.finite.structure import Row, Structure
 from accordant.inference.clauses.cause import Cause
 from accordant.inference.clauses.contexts import LITERAL, Context, Language
@@ -112,6 +112,7 @@ class Separation:
             found = None
             for least, search, aside in waiting:
                 if found is None and least <= cost:
+                    spend(0.015)
                     self._deadline.check()
                     if (search, aside) not in targets:
                         targets[search, aside] = search.targets(cause, penalty, aside=aside)
@@ -124,6 +125,7 @@ class Separation:
         self, parts: Sequence[Term], variables: Sequence[Var] = ()
     ) -> tuple[Structure, Collection[Row]] | None:
         """Return a sample in which some parts all hold, with the values of the variables there."""
+        spend(5e-3)
         self._deadline.check()
         formula = conjunction(parts)
         variables = variables or sorted(free_variables(formula), key=repr)

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import cache, partial
 from itertools import combinations_with_replacement
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import FORMALS
 from accordant.inference.denial.frames import Frame
@@ -147,6 +147,7 @@ class Language:
             self._deadline.check()
             if least[shape] + 4 * len(shape) >= below:
                 continue
+            spend(2e-3)
             frame, cheapest = self._frame(shape), dict[tuple[int, Row], int]()
             for rows, mask, terms in frame.bindings(state):
                 if terms or mask not in frame.masks:
@@ -247,6 +248,7 @@ class Language:
         if lemma in self._true and not again:
             return True
         self._deadline.check()
+        spend(2e-3)
         refuting = self._evidence.refuting(lemma, _REFUTING)
         for one in refuting:
             self._learn(source.frame, State(*one))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -45,8 +44,8 @@ _EQUALITIES, _BATCH, _BATCHES = 8, 4, 4
 """Lemmas relate sums in pairs, so one query has few candidates with sums: at most so many
 equalities, and one of several batches of the others."""
 
-_PROVER_SECONDS = 10.0
-"""The most seconds for one obligation that goes to the prover's own strategies."""
+_PROVER_WORK = 10.0
+"""The most work for one obligation that goes to the prover's own strategies."""
 
 
 class Houdini(Ledger, Selection[Claim, Task]):
@@ -266,7 +265,7 @@ class Houdini(Ledger, Selection[Claim, Task]):
         own = [self._hypothesis(c) for c in dict.fromkeys(given) if not isinstance(c, Assertion)]
         hypotheses = (*own, *work.properties)
         theory = replace(Theory.of(work), properties=hypotheses)
-        until = time.monotonic() + min(self.deadline.remaining, _PROVER_SECONDS)
+        until = self.deadline.after_work(_PROVER_WORK)
         finding = Prover(theory, 0).prove(task, "quick", (), until)
         if finding.status == "unsat":
             self._keep(task, given, finding.core)

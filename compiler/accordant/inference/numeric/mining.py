@@ -13,7 +13,7 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import chain, combinations, islice, permutations, product
 from typing import NamedTuple, TypeAlias
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
 from accordant.inference.numeric.frames import (
     Column,
@@ -113,6 +113,11 @@ class Miner:
         self._relations: list[Relations] = []
         self._related: set[Term] = set()
 
+    def tick(self) -> None:
+        """Count the work of testing some templates. Raises `OutOfTime`."""
+        spend(0.02)
+        self.deadline.check()
+
     def mine(self, level: int) -> None:
         """Add the candidates of the next level. Raises `OutOfTime`."""
         templates, old = self._samples.templates, len(self.candidates)
@@ -122,12 +127,12 @@ class Miner:
             self._frames = [_FrameMiner(self, s) for s in sheets if s.quantities or s.conditions]
             self.expressed.update(*(miner.expressed() for miner in self._frames))
             for miner in self._frames:
-                self.deadline.check()
+                self.tick()
                 miner.plain()
             self._relate(sheets)
         else:
             for miner in self._frames:
-                self.deadline.check()
+                self.tick()
                 miner.guarded()
                 for frame in widened(templates, miner.frame):
                     sheet = Sheet(frame, self._samples)
@@ -148,14 +153,14 @@ class Miner:
 
     def _sheets(self, some: Iterable[Frame]) -> Iterator[Sheet]:
         for frame in some:
-            self.deadline.check()
+            self.tick()
             if (sheet := Sheet(frame, self._samples)).rows:
                 yield sheet
 
     def _relate(self, sheets: Iterable[Sheet]) -> None:
         """Add what always holds of the lists and maps of some frames."""
         for sheet in () if self._samples.templates.are_flat else sheets:
-            self.deadline.check()
+            self.tick()
             self._relations.append(Relations(sheet, self._samples, self._related))
             self.candidates += self._relations[-1].plain()
 
@@ -172,7 +177,7 @@ class Miner:
         larger = (f for i, one in enumerate(known) for f in joined(templates, one, known[i:]))
         self._relate(self._sheets(larger))
         for relations in self._relations:
-            self.candidates += relations.guarded(self.deadline.check)
+            self.candidates += relations.guarded(self.tick)
 
 
 def _key(parts: _Parts) -> Hashable:
@@ -287,7 +292,7 @@ class _FrameMiner:
                     if bound is not None and self._is_evidence(guard, table.above(form, bound)):
                         bounds[form] = bound
         for guard, bounds in zip(guards, found, strict=True):
-            self._miner.deadline.check()
+            self._miner.tick()
             self._add_bounds(bounds, self._bounds | dict(self._stated(guard)), guard, GUARDED)
             if guard.column.template.origin == "stored":
                 self._guarded_equalities(guard)

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 
-from msgspec import structs
-
-from accordant.deadline import Deadline, OutOfTime
-from accordant.inference.clauses.refinement import Refinement, has_tagged_sets, refinement_of
+from accordant.deadline import Deadline
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
@@ -40,15 +36,12 @@ from accordant.modelcheck.scope import Scope
 _WALKS = 200
 """The random executions that supply the samples."""
 
-_MINIMIZING = 8.0
-"""The most seconds spent on dropping lemmas that the proof can do without."""
-
 
 class NumericSearch:
     """Finds lemmas for a model with integers.
 
-    `argument_of` searches a model without integers for so many seconds, and returns the claims that
-    it needs, each with those that it depends on.
+    `argument_of` searches a model without integers, and returns the claims that it needs, each with
+    those that it depends on. `mined` gets the lemmas that hold in all samples.
     """
 
     def __init__(
@@ -58,100 +51,45 @@ class NumericSearch:
         seed: int,
         deadline: Deadline,
         log: Callable[[str], None],
-        argument_of: Callable[[Model, float], Mapping[Claim, Sequence[Claim]]],
+        argument_of: Callable[[Model], Mapping[Claim, Sequence[Claim]]],
+        mined: list[Lemma],
     ) -> None:
         self._model, self._scope, self._seed = model, scope, seed
         self._deadline, self._log, self._argument_of = deadline, log, argument_of
         self._templates = Templates(model)
         self._candidates: list[Candidate] = []
-        self._broken: set[str] = set()
+        self._mined = mined
         self._goals: set[Claim] = set()
-        self._refinement: Refinement | None = None
         self.houdini = Houdini(model, deadline)
 
-    def run(self, *, whole: bool = False) -> str:
-        """Search; return why some claim is not proved, or nothing if all are.
+    def run(self, *, whole: bool = False) -> None:
+        """Prove as many claims as the candidates allow. Raises `OutOfTime`.
 
         `whole`: only a proof of all claims is of use, so it ends if a sample violates one.
         """
-        try:
-            self._run(whole)
-        except OutOfTime:
-            self._adopt_better()
-            return "time ran out"
-        names = [claim.name for claim in self.houdini.open if not isinstance(claim, Lemma)]
-        if false := [name for name in names if name in self._broken]:
-            return f"a random execution violates {', '.join(false)}"
-        return f"no candidate invariants make {', '.join(names)} inductive" if names else ""
-
-    def proved(self, deadline: Deadline) -> dict[Claim, list[Claim]]:
-        """Return a small set of claims that are proved from each other, and what each one uses."""
-        houdini = self.houdini
-        houdini.deadline = deadline
-        proved = houdini.proved()
-        with suppress(OutOfTime):
-            if any(isinstance(c, Assertion) and c not in proved for c in houdini.wanted):
-                # The proofs have assumed the assertions.
-                actions = tuple(structs.replace(a, assertions=()) for a in self._model.actions)
-                self.houdini = Houdini(structs.replace(self._model, actions=actions), deadline)
-                self.houdini.false = houdini.false
-                self.houdini.hints = [claim for claim in proved if isinstance(claim, Lemma)]
-                self.houdini.supports = {c: proved[c] for c in houdini.supports if c in proved}
-                self.houdini.run((), self._log)
-            self.houdini.deadline = deadline.within(_MINIMIZING)
-            self.houdini.minimize()
-        return self.houdini.proved()
-
-    def _run(self, whole: bool) -> None:
         houdini, model = self.houdini, self._model
         self._log(f"looking at states with {self._scope.describe(model)}, and more")
-        if has_tagged_sets(model) and self._refine(self._deadline.remaining / 2):
-            return
         walks = Walks(model, self._scope, self._templates.literals, self._seed)
         count = _WALKS if model.clocks is None else 2 * _WALKS  # leases expire in most of them
-        states = walks.states(count, self._deadline.within(self._deadline.remaining / 8))
-        self._broken = walks.broken
+        states = walks.states(count, self._deadline)
         houdini.false = {
-            c for c in houdini.wanted if not isinstance(c, Lemma) and c.name in self._broken
+            c for c in houdini.wanted if not isinstance(c, Lemma) and c.name in walks.broken
         }
-        if whole and houdini.false:
-            houdini.dropped = dict.fromkeys(houdini.false)
+        houdini.dropped = dict.fromkeys(houdini.false)
+        if houdini.false and (whole or houdini.false.issuperset(houdini.wanted)):
             return
         samples = Samples(self._templates, states, self._seed)
         miner, about_time = Miner(samples, self._deadline), list[Candidate]()
         timed = None if model.clocks is None else TimedMiner(samples, self._deadline)
-        houdini.dropped = dict.fromkeys(houdini.false)
-        for level in (PLAIN, GUARDED) if len(houdini.false) < len(houdini.wanted) else ():
+        for level in (PLAIN, GUARDED):
             miner.mine(level)
             about_time += () if timed is None else timed.mine(level)
             self._candidates = [c for c in (*miner.candidates, *about_time) if c.level <= level]
+            self._mined[:] = (candidate.lemma for candidate in self._candidates)
             # Without arithmetic, little can be said of lengths and nothing of time.
             wait = level == PLAIN and (self._templates.collections or about_time)
             if self._suffice() or (not wait and self._add_hints() and self._suffice()):
                 return
-        if len(houdini.false) < len(houdini.wanted):
-            self._refine(self._deadline.remaining)
-            self._adopt_better()
-
-    def _refine(self, seconds: float) -> bool:
-        """Search for clauses, or go on with that; True if they prove all that may be true."""
-        if self._refinement is None:
-            self._refinement = refinement_of(
-                self._templates, self._scope, self._seed, self._deadline, self._log
-            )
-        refinement = self._refinement
-        refinement.false |= self.houdini.false
-        refinement.mined = [candidate.lemma for candidate in self._candidates]
-        return refinement.search(seconds) and self._adopt_better()
-
-    def _adopt_better(self) -> bool:
-        """Continue with the search for clauses if it has proved more; return whether it has."""
-        other = self._refinement
-        if other is None or _proved_wanted(other) <= _proved_wanted(self.houdini):
-            return False
-        self.houdini = other
-        self._broken |= {claim.name for claim in other.false if not isinstance(claim, Lemma)}
-        return True
 
     def _suffice(self) -> bool:
         """Run Houdini; return whether it proves all claims that are not known to be false."""
@@ -174,7 +112,7 @@ class NumericSearch:
             return False
         self._goals.update(goals.values(), asserted)
         abstract = abstraction.model([*goals], {claim.name for claim in asserted})
-        argument = self._argument_of(abstract, self._deadline.remaining * 2 / 3)
+        argument = self._argument_of(abstract)
         claims: dict[Claim, Claim] = dict(zip(abstract.properties, goals.values(), strict=True))
         for kept in (claim for claim in argument if isinstance(claim, Assertion)):
             claims[kept] = next(claim for claim in asserted if claim.name == kept.name)
@@ -199,10 +137,6 @@ class NumericSearch:
             used = (claims[other] for other in argument[known] if other in claims)
             houdini.supports[claims[known]] = [*used, *bounds]
         return len(houdini.hints) > before
-
-
-def _proved_wanted(houdini: Houdini) -> int:
-    return len(houdini.proved().keys() & {*houdini.wanted})
 
 
 def _unordered(formula: Term, positive: bool = True) -> Term:

@@ -13,7 +13,7 @@ from typing import cast
 
 from msgspec import structs
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 from accordant.finite.evaluate import evaluate
 from accordant.finite.operations import rank
 from accordant.finite.quorums import evaluate_condition
@@ -44,6 +44,9 @@ from accordant.modelcheck.scope import Scope, carriers, quorum_sets
 
 _STEPS = (12, 30, 60, 100)
 """The lengths of walks."""
+
+_MOST_WORK = 15.0
+"""The work after which no further walk begins."""
 
 _KEPT = 12
 """The states of one walk that become samples, besides the first."""
@@ -104,8 +107,9 @@ class Walks:
     def states(
         self, walks: int, deadline: Deadline, lengths: Sequence[int] = _STEPS
     ) -> list[Structure]:
-        """Return states of so many walks, or of fewer if time runs out."""
+        """Return states of so many walks, or of fewer if they take much work."""
         found: list[Structure] = []
+        deadline = deadline.after_work(_MOST_WORK)
         for _ in range(walks if self._starts else 0):
             start = self._chance.choice(self._chance.choice(self._starts))
             start = self._with_clocks(self._with_constants(start))
@@ -183,6 +187,7 @@ class Walks:
         left = chance.choice(lengths) if actions else 0
         for action in chance.choices(actions, weights, k=4 * left) if left else ():
             arguments = self._arguments(action, state, taken)
+            spend(4e-5)
             if arguments is None:
                 continue
             for name, holds in self._machine.assertions(action).items():

@@ -15,7 +15,7 @@ from operator import is_
 from re import finditer
 from typing import TypeVar
 
-from accordant.deadline import in_threads
+from accordant.deadline import in_threads, spend
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Word
 from accordant.inference.lemma import Lemma
@@ -43,6 +43,9 @@ _LEARNT = 32
 
 _DENSE = 20
 """Where one in so many states is wanted, some are soon hit upon."""
+
+_COMPILING, _STATE = 0.5, 3e-5
+"""The work of compiling an instance, and of discovering a state."""
 
 _NEAR, _WAYS = 64, 16
 """A hunt begins in so many states of each kind, for so many choices of elements."""
@@ -126,6 +129,7 @@ class Evidence:
             return _Pool(first, self._discover(self._limit, first, seed), self._limit)
 
         self._pools += filter(None, self._beside(pool, scopes))
+        spend(len(scopes) * (_COMPILING + _STATE * self._limit))
 
     def _discover(self, limit: int, first: States, seed: int) -> _Known:
         return self._known(first.discover(limit * _STEPS, limit, seed))
@@ -152,6 +156,7 @@ class Evidence:
     def allows(self, lemma: Lemma) -> bool:
         """Whether no state is known that a lemma excludes."""
         said = self._said(lemma)
+        spend(3e-4)
         return not any(table.together(said) for table in self.tables)
 
     def some_states(self, count: int) -> list[Tabled]:
@@ -222,10 +227,12 @@ class Evidence:
         found = self._beside(discover, [pool.first for pool in pools])
         for pool, known in zip(pools, found, strict=True):
             pool.common, pool.limit = known, self._states
+        spend(len(pools) * _STATE * self._states)
         return [lemma for lemma in lemmas if pools and not self.allows(lemma)]
 
     def _learn(self, pool: _Pool, states: States, lemmas: Sequence[Lemma]) -> bool:
         """Keep some of the states that refute lemmas; return whether there are any."""
+        spend(_STATE / 3 * states.count)
         words = {part.word for lemma in lemmas for part in lemma.parts}
         table = self.tabulate(states.sample({s for word in words for s in symbols_of(word.term)}))
         refuting = (table.together(self._said(lemma), _WAYS) for lemma in lemmas)

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Self, TypeAlias, Union
 
 from msgspec.structs import replace
 
+from accordant.deadline import Deadline
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.rigid import all_sets, constants, rigid_structure
 from accordant.finite.structure import Row, Structure, Value
@@ -64,8 +65,8 @@ _ROOM = 1 << 27
 _WIDE = 1_500
 """Bytes of a state beyond which fewer steps are taken, as each takes longer."""
 
-_FITTING = 5.0
-"""Seconds for which constants are looked for of which the assumptions hold."""
+_FITTING, _HOPELESS = 5.0, 60.0
+"""The most work to find constants of which the assumptions hold, and the seconds for one query."""
 
 _BEGINNINGS = 128
 """Initial states that executions begin in, where the spec leaves something open."""
@@ -199,7 +200,8 @@ def _rigid(model: Model, scope: Scope, count: int, chance: random.Random) -> Ite
         every = all_sets(declaration.element, known, limit=_SETS)
         known[declaration.sort] = every or _some_sets(declaration.element, known, chance)
     given = {d.sort: known[d.sort] for d in model.sorts if is_sized(d)}
-    fits = fitting(model, dict(scope.sizes), dict(scope.parameters), _FITTING)
+    deadline = Deadline(_HOPELESS).after_work(_FITTING)
+    fits = fitting(model, dict(scope.sizes), dict(scope.parameters), deadline)
     assumed = [axiom.formula for axiom in model.axioms if axiom.origin == "assumption"]
     parameters = dict(scope.parameters)
     allowed = assumed_constants(model, known, parameters) if assumed else iter(())

@@ -9,7 +9,7 @@ from functools import lru_cache
 from operator import add
 from typing import Protocol
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 from accordant.inference.atoms.facts import Facts
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.evidence import Evidence
@@ -101,6 +101,7 @@ class Guesses:
         for _ in range(_TRIES):
             self._deadline.check()
             best = by.next(self._evidence.tables, most, patience)
+            spend(0.02 + 0.3 * patience * by.gave_up)
             if best is None:
                 return
             better = best if wider is None else wider.cheapened(self._evidence.tables, best)

@@ -38,7 +38,7 @@ _CELLS = 500_000
 """Rows that the symbols of a state have at most that is explained."""
 
 _INSISTING = 10.0
-"""Seconds at most for the other ways to prove one obligation."""
+"""The most work for the other ways to prove one obligation."""
 
 _TURN = WORK // 6
 """The work of one chase after which it is the other's turn."""
@@ -255,7 +255,7 @@ class Proofs(Ledger):
         ]
         own = (dataclasses.replace(self._encode(c)[1], name="other" * ranks[c]) for c in given)
         theory = dataclasses.replace(Theory.of(work), properties=(*own, *work.properties))
-        until = time.monotonic() + min(self.deadline.remaining, _INSISTING)
+        until = self.deadline.after_work(_INSISTING)
         finding = Prover(theory, 0).prove(task, "short" if long else "quick", (), until)
         if finding.status == "unsat":
             self._keep(task, given, finding.core)

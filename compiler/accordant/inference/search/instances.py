@@ -16,8 +16,8 @@ from accordant.inference.search.cti_solver import Steps
 from accordant.model.system import Action
 from accordant.modelcheck.scope import Scope
 
-_SECONDS = 5.0
-"""Seconds for one instance at most."""
+_GROUNDING = 5.0
+"""The most work for grounding one instance."""
 
 
 class Instances:
@@ -43,7 +43,7 @@ class Instances:
         deadline = self.first.deadline
         for scope, known in [*self._known.items()]:
             try:
-                steps = known or Steps(self.first.model, scope, deadline.within(_SECONDS))
+                steps = known or Steps(self.first.model, scope, deadline.after_work(_GROUNDING))
             except OutOfTime:
                 deadline.check()
                 del self._known[scope]

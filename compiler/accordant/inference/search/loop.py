@@ -30,17 +30,14 @@ from accordant.inference.search.instances import Instances
 from accordant.inference.search.provenance import origins
 from accordant.modelcheck.scope import Scope
 
-FEWER_SECONDS = 8.0
-"""Seconds in which to find out without which lemmas the others do."""
+MINIMIZING = 8.0
+"""The work for finding out which lemmas the others can do without."""
 
 _TRIED = 40
 """Steps after whose exclusion all lemmas are held against other states."""
 
 _LARGE = 100
 """Steps after whose exclusion a protocol is worth samples in which its counters come far."""
-
-_TURN, _TURNS = 100, 3
-"""The counterexamples to induction after which another search gets a turn, and how that grows."""
 
 _FIRST = 270
 """Steps after whose exclusion it is better to begin again: early lemmas are special cases."""
@@ -97,9 +94,7 @@ class Search:
         self._origins: dict[Lemma, None] = {}
         self._necessary: dict[Lemma, tuple[Claim, frozenset[Claim]]] = {}
         self._sampled: set[Scope] = set()
-        self._enough, self._unproved, self._pause = _FIRST, 0, _TURN
-        self.on_turn: Callable[[], None] = lambda: None
-        """Called whenever the search has gone on for so long that another deserves a turn."""
+        self._enough, self._unproved = _FIRST, 0
         self._slow = False  # whether the prover is sooner done than the instance
         self._bearable, self._excluded, self._tidy = _TROUBLE, 0, False
 
@@ -111,9 +106,6 @@ class Search:
             claim, found = broken
             if self._excluded >= self._enough:
                 return Stuck("", None)
-            if self._excluded >= self._pause:
-                self._pause *= _TURNS
-                self.on_turn()
             if isinstance(claim, Lemma):
                 self._support(claim, found)
             elif found is None or not self._exclude(claim, found):
@@ -285,9 +277,9 @@ class Search:
 
     # --- doing without ------------------------------------------------------------------------
 
-    def fewer(self, seconds: float = FEWER_SECONDS) -> None:
+    def fewer(self, work: float = MINIMIZING) -> None:
         """Lean on as few lemmas as will do; the hard and the long ones are the first to go."""
-        deadline = self.steps.deadline.within(seconds)
+        deadline, half = (self.steps.deadline.after_work(some) for some in (work, work / 2))
         argument, self._unproved = self.argument, 0
         done = argument.proved.issuperset(argument.needed())
         for claim in sorted(argument.needed(), key=self._weight, reverse=True):
@@ -295,7 +287,7 @@ class Search:
                 cheap = done or argument.proved.isdisjoint(argument.leaning_on(claim))
                 if cheap:
                     self._do_without(claim, argument.needed())
-        self._slow = deadline.remaining < seconds / 2
+        self._slow = half.remaining <= 0
 
     def _weight(self, claim: Claim) -> int:
         return min(_ORIGIN, weight(claim)) if claim in self._origins else weight(claim)

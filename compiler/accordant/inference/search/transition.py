@@ -16,7 +16,7 @@ from functools import cached_property
 from itertools import combinations
 from typing import TypeVar
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, spend
 from accordant.finite.structure import Structure
 from accordant.inference.search.cti import Core
 from accordant.model.forms import numbered, rename
@@ -95,8 +95,10 @@ class Transition:
         self.guards: dict[str, Literal] = {}
         for action in model.actions:
             deadline.check()
+            gates = self.circuit.count
             read = (implication(exists(c.variables, c.formula), c.formula) for c in action.contents)
             self.guards[action.name] = self.holds(action, conjunction((action.guard, *read)))
+            spend(1e-4 * (self.circuit.count - gates))
         self.clauses += [[-taken, self.guards[name]] for name, taken in self.taken.items()]
         self.clauses += [[-one, -other] for one, other in combinations(self.taken.values(), 2)]
         self.clauses.append([*self.taken.values()])

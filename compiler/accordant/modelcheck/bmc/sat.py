@@ -15,7 +15,7 @@ from typing import TypeAlias
 
 from pysat.solvers import Solver as PysatSolver
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 
 Literal: TypeAlias = int
 Clause: TypeAlias = list[int]
@@ -162,10 +162,13 @@ class Solver:
     def __init__(self) -> None:
         self._solver = PysatSolver("cadical195")
         self._true: frozenset[int] | None = None
+        self._propagations = 0
 
     def add(self, clauses: Iterable[Clause]) -> None:
         """Add clauses."""
-        self._solver.append_formula(clauses)
+        given = [*clauses]
+        self._solver.append_formula(given)
+        spend(4e-6 * len(given))
 
     def solve(
         self, assumptions: Sequence[Literal], deadline: Deadline, most: int | None = None
@@ -181,6 +184,9 @@ class Solver:
             deadline.check()
             self._solver.conf_budget(conflicts)
             answer = self._solver.solve_limited(assumptions=list(assumptions))
+            before = self._propagations
+            self._propagations = self._solver.accum_stats()["propagations"]
+            spend(1e-4 + 2e-7 * (self._propagations - before))
             if most is not None:
                 return answer is not False
             conflicts = min(2 * conflicts, _CONFLICTS_PER_CHUNK)
@@ -199,6 +205,7 @@ class Solver:
         """The true literals of the last answer, which was satisfiable."""
         if self._true is None:
             self._true = frozenset(self._solver.get_model() or ())
+            spend(1e-7 * len(self._true))
         return self._true
 
     def close(self) -> None:

@@ -17,7 +17,7 @@ from typing import Any, Final, TypeAlias
 
 import z3
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, spend
 from accordant.model.term import Operator, calculate
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Circuit, Literal
 
@@ -60,6 +60,7 @@ class IntegerCircuit(Circuit):
         self._numbers: dict[Node, int] = {}
         self._ranges: dict[Node, tuple[float, float]] = {}
         self._far: Node | None = None
+        self._steps = 0
         self.limits: dict[str, int] = {}
         self._assumed: dict[Literal, Any] = {}
         self._formulas[TRUE_LITERAL] = self._keep(z3.Z3_mk_true(self._context))
@@ -227,6 +228,8 @@ class IntegerCircuit(Circuit):
         solver.set("timeout", max(1, int(min(deadline.remaining, 1e6) * 1000)))
         atoms = _array([self._assumed[literal] for literal in assumptions])
         answer = z3.Z3_solver_check_assumptions(self._context, solver.solver, *atoms)
+        before, self._steps = self._steps, solver.statistics().get_key_value("rlimit count")
+        spend(1e-3 + 3e-7 * (self._steps - before))
         if answer == z3.Z3_L_UNDEF:
             raise OutOfTime
         if answer == z3.Z3_L_TRUE:

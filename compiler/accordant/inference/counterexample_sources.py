@@ -1,0 +1,236 @@
+"""The sources that add a lemma for each counterexample to induction of a model without integers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from functools import partial
+from itertools import count
+
+from msgspec import structs
+
+from accordant.deadline import OutOfTime
+from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.declaration import Declaration
+from accordant.inference.denial.search import LEVELS, DenialSearch
+from accordant.inference.lemma import Lemma
+from accordant.inference.lemma_cache import recall, remember
+from accordant.inference.logs.evidence import DefiningEvidence
+from accordant.inference.logs.histories import Histories
+from accordant.inference.logs.schema import Schema
+from accordant.inference.logs.shape import find_log
+from accordant.inference.sampling import sizes
+from accordant.inference.sampling.evidence import Evidence
+from accordant.inference.search.cti import Claim
+from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.induction import Proofs
+from accordant.inference.search.loop import MINIMIZING, Search, Stuck
+from accordant.inference.search.sparse import SparseTransition, narrowed
+from accordant.inference.search.transition import Transition
+from accordant.inference.source import LAST_SECONDS, SCHEMA_CREDIT, Found, Source, last
+from accordant.model.system import Model
+from accordant.modelcheck.scope import Scope
+from accordant.verdict import Counterexample
+
+_AGAIN = 2
+"""How often a search may come to a state that it can't exclude, and begin again."""
+
+_INAPT = 24
+"""What a word costs more that does not behave as it is meant to."""
+
+
+class _Guided(Source):
+    words: tuple[Word, ...] = ()
+    search: Search | None = None
+    stuck: Stuck | None = None
+
+    def _evidence(self, scope: Scope, kind: Callable[..., Evidence] = Evidence) -> Evidence:
+        options = self.options
+        self.problem.progress(
+            f"sampling states with {self.problem.scope.describe(self.model)} and larger instances"
+        )
+        evidence = kind(
+            self.model,
+            self.words,
+            options.seed,
+            states=options.states,
+            jobs=options.jobs,
+            native=options.native,
+        )
+        evidence.gather(sizes.samples(self.model, scope))
+        self.deadline.check()
+        return evidence
+
+    def _is_safe(self, evidence: Evidence) -> bool:
+        """Whether the samples satisfy safety; in a simplified model, the spec's invariants too."""
+        is_simple = self.problem.simple is not None
+        own = (p for p in self.model.properties if p.kind == "safety" or is_simple)
+        return all(evidence.holds(p.formula) for p in own)
+
+    def _begin(
+        self, scope: Scope, evidence: Evidence, kind: Callable[..., Search] = Search
+    ) -> Search:
+        """Begin a search, without those of the spec's own invariants that a known state breaks."""
+        kept = [p for p in self.model.properties if p.kind == "safety" or evidence.holds(p.formula)]
+        model, options = structs.replace(self.model, properties=tuple(kept)), self.options
+        steps = Steps(
+            model, scope, self.deadline, Transition if kind is Search else SparseTransition
+        )
+        proofs = Proofs(model, self.deadline)
+        self.search = kind(steps, proofs, evidence, options.seed, self.problem.progress)
+        known = self._known()
+        if options.cache is not None and options.name:
+            known += recall(options.cache, options.name, self.words)
+        self.search.argument.lemmas |= dict.fromkeys(filter(evidence.allows, known))
+        return self.search
+
+    def inductive(self) -> Collection[Claim] | None:
+        """See `Source`."""
+        return None if self.search is None else self.search.argument.closed()
+
+    def _remember(self, search: Search) -> None:
+        cache, name = self.options.cache, self.options.name
+        if cache is not None and name:
+            remember(cache, name, (c for c in search.argument.needed() if isinstance(c, Lemma)))
+
+    def proof(self) -> tuple[Declaration, ...]:
+        """See `Source`."""
+        search = self.search
+        assert search is not None
+        with suppress(OutOfTime):
+            search.fewer(max(MINIMIZING, self.work / 3))
+        self._remember(search)
+        needs = search.argument.needs
+        return self._said(search.proofs, {c: needs[c] for c in search.argument.needed()})
+
+    def failure(self) -> Found:
+        """Return what holds by itself of what was found, and a step that this leaves open."""
+        assert self.search is not None
+        if not self.is_exhausted:
+            self._remember(self.search)
+        stuck = self.stuck
+        model = self.search.steps.model
+        actions = tuple(structs.replace(action, assertions=()) for action in model.actions)
+        proofs = Proofs(structs.replace(model, actions=actions), last())
+        argument = self.search.argument
+        own = [p for p in model.properties if p.kind == "invariant"]
+        sure: list[Claim] = [*own, *argument.closed(own)]
+        hoped = [c for c in argument.closed(argument.wanted) if c not in sure]
+        safety = [p for p in model.properties if p.kind == "safety" and p in argument.needs]
+        self.problem.progress(f"proving {len(sure) + len(hoped)} invariants for all sizes")
+        proved = proofs.among(sure, argument.needs)
+        proved = max(proved, proofs.among([*proved, *safety, *hoped], argument.needs), key=len)
+        if stuck is None or stuck.found is None or not stuck.found.whole:
+            stuck = self._open(model, self.search.argument.wanted, [*proved])
+        said, names = self._said(proofs, proved), tuple(p.name for p in safety if p in proved)
+        nearly = self._nearly((c for c in argument.needed() if c not in proved), said)
+        if stuck is None or stuck.found is None:
+            return Found(said, False, self.reason, proved=names, nearly=nearly)
+        shown = Counterexample(stuck.found.state, stuck.found.step, None)
+        return Found(said, False, self.reason, stuck.name, shown, names, nearly)
+
+    def _open(self, model: Model, wanted: list[Claim], proved: list[Claim]) -> Stuck | None:
+        """Return a step that breaks what the spec claims, from a state in which all is so."""
+        with suppress(OutOfTime):
+            steps = Steps(model, self.problem.scope, last(LAST_SECONDS / 2))
+            for claim in wanted:
+                if not isinstance(claim, Lemma) and steps.needed(claim, wanted + proved) is None:
+                    return Stuck(claim.name, steps.breaking(claim))
+        return None
+
+
+class General(_Guided):
+    """Lemmas over the spec's own predicates.
+
+    The search knows no more of quorums and counters than a proof does. At a state that it cannot
+    exclude, it begins again with what holds by itself. In the end it runs once more with quorums
+    and counters as they are, so that the state which is shown is one that people can judge.
+    """
+
+    def _search(self) -> str:
+        problem = self.problem
+        small, evidence = self._sampled()
+        hopeful = self._is_safe(evidence)
+        if hopeful:
+            search, left = self._begin(small, evidence), _AGAIN
+            for seed in count(self.options.seed + 1):
+                stuck = search.run()
+                if stuck is None:
+                    return ""
+                left -= stuck.found is not None
+                if not left:
+                    break
+                search.begin_again(seed)
+            evidence.forget_supposed()
+        else:
+            problem.settled_by = self
+        if problem.simple is not None and not (hopeful and self.model.quorums):
+            return "no proof"  # only a failure on the original is explained
+        if self.model.quorums:
+            evidence = self._evidence(problem.scope)
+            if not hopeful and self._is_safe(evidence):
+                return "the quorum facts are too weak for any inductive invariant"
+        self.stuck = self._begin(problem.scope, evidence).run()
+        if self.stuck is None:
+            return ""
+        if self.stuck.found is None:
+            return "the search made no progress"
+        return "no formula over the spec's predicates excludes a counterexample to induction"
+
+    def argument(self) -> dict[Claim, tuple[Claim, ...]]:
+        """Return the claims that a search needs, successful or not, and what each depends on."""
+        self.model = self.problem.model
+        with suppress(OutOfTime):
+            search = self._begin(*self._sampled())
+            for seed in range(self.options.seed + 1, self.options.seed + 1 + _AGAIN):
+                if search.run() is None:
+                    search.fewer()
+                    break
+                search.begin_again(seed)
+        if self.search is None:
+            return {}
+        return {c: self.search.argument.needs.get(c, ()) for c in self.search.argument.needed()}
+
+    def _sampled(self) -> tuple[Scope, Evidence]:
+        """Return the instance in which to look for counterexamples, and samples."""
+        free = sizes.as_proofs_see(self.model, self.problem.scope)
+        small = sizes.affordable(self.model, free)
+        self.words = self._apt(vocabulary(self.model), small)
+        return small, self._evidence(free)
+
+    def _apt(self, words: tuple[Word, ...], scope: Scope) -> tuple[Word, ...]:
+        """Make those words dear which say "it can still happen", and may be so anew."""
+        if not any(word.fading for word in words):
+            return words
+        steps = Steps(self.model, scope, self.deadline)
+        return tuple(
+            structs.replace(w, cost=w.cost + _INAPT) if w.fading and steps.arises(w) else w
+            for w in words
+        )
+
+
+class Bounded(_Guided):
+    """Lemmas of a finite language about quorums, and the schema for a log in maps."""
+
+    def _search(self) -> str:
+        problem, log = self.problem, find_log(self.model)
+        free = sizes.as_proofs_see(self.model, problem.scope)
+        finite = problem.simple is not None and problem.simple.counters is not None
+        histories = None if log is None else Histories(self.model, log, finite=finite)
+        if log is None or histories is None or not histories.can_be_declared:
+            evidence = self._evidence(free)
+        else:
+            self.model, self.credit = histories.model, SCHEMA_CREDIT
+            evidence = self._evidence(free, partial(DefiningEvidence, histories.monotone))
+            self.schema = Schema(evidence, log, histories, self.deadline)
+        if self._is_safe(evidence):
+            small = sizes.affordable(narrowed(self.model), free)
+            search = self._begin(small, evidence, partial(DenialSearch, schema=self.schema))
+            for level in range(LEVELS):
+                if level:
+                    search.begin_again(self.options.seed + level)
+                if search.run() is None:
+                    return ""
+        self.explains = False
+        return "no candidate invariants exclude a counterexample to induction"

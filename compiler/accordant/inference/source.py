@@ -1,0 +1,261 @@
+"""What all sources of lemmas share: a problem, the form of a result, and its printing."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from itertools import islice
+
+from msgspec import structs
+
+from accordant.cache import Cache
+from accordant.deadline import GRACE, Deadline, OutOfTime, time_left
+from accordant.inference.declaration import Declaration
+from accordant.inference.lemma import Lemma
+from accordant.inference.logs.schema import Schema
+from accordant.inference.printing.declare import declarations
+from accordant.inference.printing.formulas import Phrases
+from accordant.inference.printing.histories import history_declaration
+from accordant.inference.quorum_facts import QuorumFact, missing_facts
+from accordant.inference.search.cti import Claim
+from accordant.inference.search.ledger import Ledger
+from accordant.inference.simplify import Simplified
+from accordant.model.system import Model
+from accordant.model.term import symbols_of
+from accordant.modelcheck.scope import Scope
+from accordant.prove.facts import prove_facts, usable
+from accordant.verdict import Counterexample, FactProved, FactResult
+
+LAST_SECONDS = 10.0
+"""Seconds for proving what a failed search reports."""
+
+SCHEMA_CREDIT = 60.0
+"""The credit of a source whose schema fits the model: it is slow, but it mostly succeeds."""
+
+_NEARLY = 4
+"""The most lemmas in `Found.nearly`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    """How to look. `seconds` in all; `states` to sample of each instance.
+
+    `native`: whether instances may be compiled. `name`: under which the `cache` has the lemmas of
+    the last search, if this one is to begin with them. `swapped`: whether to begin with the kind of
+    search that seems less suited to the model. `simplify`: whether to search simplified models too.
+    """
+
+    seconds: float = 120.0
+    seed: int = 0
+    jobs: int = 1
+    cache: Cache | None = None
+    states: int = 30_000
+    native: bool = True
+    name: str = ""
+    swapped: bool = False
+    simplify: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class Found:
+    """What came of it.
+
+    `complete`: the prover has shown all properties with these `invariants`, for all sizes.
+    Otherwise they are those that hold by themselves, and `reason` says what is in the way: `broken`
+    is the name of a claim, `open` a step that breaks it, from a state that nothing excludes.
+    `proved` are the safety properties that they do suffice for. `nearly` are a few further lemmas
+    that hold in all samples and that an open claim needs, but that are not proved. `exhausted`:
+    every search ended before its time did. `simplified`: the proof was of a simplified model, so
+    the verifier may reject it. `work`: that of all searches; see `deadline`.
+    """
+
+    invariants: tuple[Declaration, ...]
+    complete: bool
+    reason: str = ""
+    broken: str = ""
+    open: Counterexample | None = None
+    proved: tuple[str, ...] = ()
+    nearly: tuple[Declaration, ...] = ()
+    exhausted: bool = False
+    simplified: bool = False
+    work: float = field(default=0.0, compare=False)
+
+
+def last(seconds: float = LAST_SECONDS) -> Deadline:
+    """Return a deadline for describing a failed search, early enough not to be interrupted."""
+    return Deadline(min(seconds, time_left() + GRACE / 4))
+
+
+@dataclass(eq=False)
+class Problem:
+    """A `plain` model, which may be the `simple` one of another, and the `sources` that work on it.
+
+    `settled_by`: a source after which no other can prove more.
+    """
+
+    plain: Model
+    scope: Scope
+    options: Options
+    deadline: Deadline
+    progress: Callable[[str], None]
+    simple: Simplified | None = None
+    sources: list[Source] = field(default_factory=list)
+    settled_by: Source | None = None
+    mined: list[Lemma] = field(default_factory=list)
+    """Instances of templates that hold in all samples."""
+
+    @cached_property
+    def facts(self) -> tuple[QuorumFact, ...]:
+        """The facts about quorums that hold, and that the spec does not state."""
+        return missing_facts(self.plain, self.options.cache)
+
+    @cached_property
+    def model(self) -> Model:
+        """The model with all facts about quorums as axioms."""
+        model = self.plain
+        results = [*prove_facts(model, self.options.cache)] if model.facts else []
+        results += (FactResult("fact", one.fact.name, FactProved(), None) for one in self.facts)
+        model = structs.replace(model, facts=(*model.facts, *(found.fact for found in self.facts)))
+        return structs.replace(model, axioms=(*model.axioms, *usable(model, results)))
+
+    @property
+    def taken(self) -> set[str]:
+        """The names that no lemma can have."""
+        return {p.name for p in self.model.properties} | {f.name for f in self.model.facts}
+
+
+class Source(ABC):
+    """One way to find lemmas. After `run`, `reason` says why there is no proof, or is empty."""
+
+    credit = 0.0
+    explains = True
+    """Whether its `failure` is preferred to that of a source which has proved as much."""
+
+    def __init__(self, problem: Problem) -> None:
+        self.problem, self.options, self.deadline = problem, problem.options, problem.deadline
+        self.model = problem.plain
+        self.schema: Schema | None = None
+        self.reason, self.is_exhausted, self.has_begun, self.work = (
+            "time ran out",
+            False,
+            False,
+            0.0,
+        )
+        self.is_allowed: Callable[[], bool] = lambda: True
+        problem.sources.append(self)
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether it should begin or go on. After the deadline it only winds up."""
+        if self.deadline.remaining <= 0:
+            return self.has_begun
+        return self.problem.settled_by in (None, self) and self.is_allowed()
+
+    def run(self) -> None:
+        """Search until there is a proof, no candidate or no time."""
+        self.has_begun, self.model = True, self.problem.model
+        try:
+            self.reason, self.is_exhausted = self._search(), True
+        except OutOfTime:
+            if self.deadline.remaining > 0:
+                self.reason = "the states are too large"
+
+    @abstractmethod
+    def _search(self) -> str:
+        """Return why there is no proof, or nothing if there is one. Raises `OutOfTime`."""
+
+    @abstractmethod
+    def inductive(self) -> Collection[Claim] | None:
+        """Return the claims that seem inductive together so far; None if it has no candidates."""
+
+    @abstractmethod
+    def proof(self) -> tuple[Declaration, ...]:
+        """Return few declarations that suffice, after a success. Raises `Unsayable`."""
+
+    @abstractmethod
+    def failure(self) -> Found:
+        """Return what is proved and what is open, if it has candidates but no proof."""
+
+    def _known(self) -> list[Lemma]:
+        """Return the inductive lemmas of the other sources, except those about their histories."""
+        symbols = {*self.problem.model.symbols}
+        others = (source.inductive() or () for source in self.problem.sources if source is not self)
+        lemmas = (claim for claims in others for claim in claims if isinstance(claim, Lemma))
+        return [one for one in dict.fromkeys(lemmas) if symbols >= symbols_of(one.formula)]
+
+    def _said(
+        self, proofs: Ledger, needs: Mapping[Claim, Collection[Claim]]
+    ) -> tuple[Declaration, ...]:
+        """Return the lemmas among some proved claims, and the facts that the proofs lean on."""
+        supports: dict[Lemma, list[tuple[Lemma | str, str]]] = {}
+        for claim in needs:
+            for other, action in proofs.uses(claim):
+                if isinstance(other, Lemma) and other in needs:
+                    user = claim if isinstance(claim, Lemma) else claim.name
+                    supports.setdefault(other, []).append((user, action))
+        uses = {lemma: users[0] for lemma, users in supports.items()}
+        facts = [
+            found.declaration
+            for found in self.problem.facts
+            if found.fact.name in proofs.axioms(needs)
+        ]
+        lemmas = [claim for claim in needs if isinstance(claim, Lemma)]
+        if (simple := self.problem.simple) is not None:
+            return (*facts, *self._carried(simple, lemmas, supports))
+        if self.schema is None:
+            return (*facts, *declarations(self.model, lemmas, self.problem.taken, uses, supports))
+        histories = self.schema.histories
+        used = histories.declarations({s for lemma in lemmas for s in symbols_of(lemma.formula)})
+        own = declarations(
+            histories.model,
+            lemmas,
+            self.problem.taken,
+            uses,
+            supports,
+            [*used],
+            self.schema.implied,
+        )
+        return (*facts, *own)
+
+    def _carried(
+        self,
+        simple: Simplified,
+        lemmas: Sequence[Lemma],
+        supports: Mapping[Lemma, Sequence[tuple[Lemma | str, str]]],
+    ) -> tuple[Declaration, ...]:
+        """Return lemmas of a simplified model in the words of the spec. Raises `Unsayable`."""
+        model, implied, said, used = simple.original, {}, [], []
+        if self.schema is not None:
+            histories, implied = self.schema.histories, self.schema.implied
+            used = histories.needed({s for lemma in lemmas for s in symbols_of(lemma.formula)})
+            model, bodies = simple.with_histories((s, *histories.bodies[s]) for s in used)
+            for symbol in used:
+                own = symbol.name, *bodies[symbol.name], histories.comments[symbol]
+                said.append(history_declaration(Phrases(model), *own))
+        back = {lemma: simple.lemma(lemma) for lemma in lemmas}
+        simple.check(model, (back[lemma] for lemma in lemmas if lemma not in implied))
+        users = {
+            back[lemma]: [(back[c] if isinstance(c, Lemma) else c, action) for c, action in uses]
+            for lemma, uses in supports.items()
+        }
+        first = {lemma: uses[0] for lemma, uses in users.items()}
+        implied = {back[lemma]: name for lemma, name in implied.items() if lemma in back}
+        every = [*dict.fromkeys(back.values())]
+        found = declarations(model, every, self.problem.taken, first, users, said, implied)
+        # The bounds stay apart and have no hints, so that every proof may use them.
+        taken = self.problem.taken.union(declaration.name for declaration in found)
+        return (*found, *declarations(model, simple.bounds(used), taken))
+
+    def _nearly(
+        self, lemmas: Iterable[Claim], said: Collection[Declaration]
+    ) -> tuple[Declaration, ...]:
+        """Return the first few lemmas that compile with the spec and what is `said`."""
+        names = {declaration.name for declaration in said}
+        derived = () if self.schema is None else self.schema.histories.bodies
+        missing = {symbol for symbol in derived if symbol.name not in names}
+        usable = (c for c in lemmas if isinstance(c, Lemma))
+        usable = (c for c in usable if missing.isdisjoint(symbols_of(c.formula)))
+        model = self.model if self.schema is None else self.schema.histories.model
+        return declarations(model, [*islice(usable, _NEARLY)], self.problem.taken | names)

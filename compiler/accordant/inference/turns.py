@@ -1,0 +1,75 @@
+"""Searches that take turns on one processor, by their counts of work.
+
+Each search is a coroutine (a greenlet), which pauses where it spends work. No turn depends on a
+clock, so the same search wins on every machine and under every time limit that it meets.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator, Sequence
+from contextvars import copy_context
+from functools import partial
+from typing import Protocol, TypeVar
+
+from greenlet import getcurrent, greenlet
+
+from accordant.deadline import METER, Meter, detached, meter
+
+_SHARE = 3
+"""A search gets so many times the work of the next one that has not ended."""
+
+_HEAD_START = 4.0
+"""So the second search begins after 8 units of the first one's work, and the third after 32."""
+
+_TURN = 1.0
+"""The work of one turn."""
+
+
+class Search(Protocol):
+    """Something to `run` while it `is_wanted`. It learns how much `work` it has done.
+
+    So much of that as its `credit` does not count against its share.
+    """
+
+    work: float
+    credit: float
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether it should begin, or go on."""
+
+    def run(self) -> None:
+        """Search to the end."""
+
+
+_Search = TypeVar("_Search", bound=Search)
+
+
+class _Coroutine:
+    def __init__(self, run: Callable[[], None]) -> None:
+        self.greenlet = greenlet(partial(detached, run))
+        self.meter = Meter(getcurrent().switch)
+        self.greenlet.gr_context = context = copy_context()
+        context.run(METER.set, self.meter)
+
+
+def in_turns(searches: Sequence[_Search]) -> Generator[_Search, None, None]:
+    """Run searches, the most promising one first; yield each as it ends. Close this when done."""
+    live = {search: _Coroutine(search.run) for search in searches}
+    try:
+        while wanted := [search for search in live if search.is_wanted]:
+            used = (max(0.0, one.work - one.credit) + _HEAD_START for one in wanted)
+            costs = [work * _SHARE**rank for rank, work in enumerate(used)]
+            search = wanted[costs.index(min(costs))]
+            own = live[search]
+            own.meter.due = own.meter.done + _TURN
+            own.greenlet.switch()
+            meter().done += own.meter.done - search.work
+            search.work = own.meter.done
+            if own.greenlet.dead:
+                del live[search]
+                yield search
+    finally:
+        for own in live.values():
+            own.meter.due = float("inf")
+            own.greenlet.throw()  # a suspended greenlet is never collected
