@@ -30,6 +30,7 @@ _ABSTRACT = 60.0
 
 
 class _Selecting(Source):
+    credit = 30.0  # these mostly succeed or end by then
     houdini: Houdini | None = None
 
     def _ending(self, houdini: Houdini) -> str:

@@ -104,7 +104,7 @@ class Problem:
     sources: list[Source] = field(default_factory=list)
     settled_by: Source | None = None
     mined: list[Lemma] = field(default_factory=list)
-    """Instances of templates that hold in all samples."""
+    """Instances of templates that hold in all samples, once they have not sufficed."""
 
     @cached_property
     def facts(self) -> tuple[QuorumFact, ...]:

@@ -28,7 +28,7 @@ _TURN = 1.0
 class Search(Protocol):
     """Something to `run` while it `is_wanted`. It learns how much `work` it has done.
 
-    So much of that as its `credit` does not count against its share.
+    While it is the first, so much of that as its `credit` does not count against its share.
     """
 
     work: float
@@ -58,8 +58,8 @@ def in_turns(searches: Sequence[_Search]) -> Generator[_Search, None, None]:
     live = {search: _Coroutine(search.run) for search in searches}
     try:
         while wanted := [search for search in live if search.is_wanted]:
-            used = (max(0.0, one.work - one.credit) + _HEAD_START for one in wanted)
-            costs = [work * _SHARE**rank for rank, work in enumerate(used)]
+            used = max(0.0, wanted[0].work - wanted[0].credit), *(one.work for one in wanted[1:])
+            costs = [(work + _HEAD_START) * _SHARE**rank for rank, work in enumerate(used)]
             search = wanted[costs.index(min(costs))]
             own = live[search]
             own.meter.due = own.meter.done + _TURN

@@ -41,7 +41,7 @@ class NumericSearch:
     """Finds lemmas for a model with integers.
 
     `argument_of` searches a model without integers, and returns the claims that it needs, each with
-    those that it depends on. `mined` gets the lemmas that hold in all samples.
+    those that it depends on. `mined` gets the candidates if they do not suffice.
     """
 
     def __init__(
@@ -85,11 +85,11 @@ class NumericSearch:
             miner.mine(level)
             about_time += () if timed is None else timed.mine(level)
             self._candidates = [c for c in (*miner.candidates, *about_time) if c.level <= level]
-            self._mined[:] = (candidate.lemma for candidate in self._candidates)
             # Without arithmetic, little can be said of lengths and nothing of time.
             wait = level == PLAIN and (self._templates.collections or about_time)
             if self._suffice() or (not wait and self._add_hints() and self._suffice()):
                 return
+        self._mined += (candidate.lemma for candidate in self._candidates)
 
     def _suffice(self) -> bool:
         """Run Houdini; return whether it proves all claims that are not known to be false."""
