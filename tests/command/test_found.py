@@ -8,6 +8,7 @@ import pytest
 from accordant.cache import Cache
 from accordant.deadline import OutOfTime
 from accordant.frontend import compile_file
+from accordant.inference.counterexample_sources import General
 from accordant.inference.declaration import Declaration
 from accordant.inference.search.loop import Search
 from accordant.pipeline.claims import VerifyOptions
@@ -68,6 +69,7 @@ safety asked: forall a: Applicant, h: Handle: h in a.handles implies requested R
         raise OutOfTime
 
     monkeypatch.setattr(Search, "run", first_alone)
+    monkeypatch.setattr("accordant.inference.find._kinds", lambda *_: ([General], []))
     one, options = compile_file(written(tmp_path, text)), VerifyOptions(search=False)
     report = verify_with_found(one, options, lambda done, total, text: None, 300.0)
     verdicts = {result.property.name: result.status for result in report.properties}

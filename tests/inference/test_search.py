@@ -43,7 +43,7 @@ def test_it_goes_on_in_an_instance_that_shows_what_is_missing() -> None:
 def test_the_provers_step_does_where_greater_instances_take_too_long(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(instances, "_SECONDS", 0.0)
+    monkeypatch.setattr(instances, "_GROUNDING", 0.0)
     search, _ = begun(FEW)
     assert search.run() is None
     assert search.steps.transition.scope.size("Applicant") == 2
