@@ -128,9 +128,9 @@ def infer(
     cache: bool | PathLike = True,
     progress: Callback | None = None,
 ) -> InferResult:
-    """Infer invariants that prove a spec's safety properties; with `write`, add them to its file.
+    """Infer invariants, and proofs of `eventually`; with `write`, add them to the spec's file.
 
-    The status is `proved` only after the ordinary verifier has proved the spec with them.
+    The status is `proved` only after the ordinary verifier has proved the spec's safety with them.
     """
     settings = InferSettings.of(locals())
     from accordant.pipeline.infer import infer as pipeline

@@ -255,7 +255,8 @@ class ProofResult(Result):
 class InferResult(Result):
     """The result of `infer`: declarations by name, and the `reason` if they do not suffice.
 
-    `definitions` are the histories and definitions that the `invariants` call.
+    `definitions` are the histories and definitions that the `invariants` call. `proofs` has the
+    text of each inferred proof, by the name of its `eventually`.
     """
 
     command = "infer"
@@ -263,6 +264,7 @@ class InferResult(Result):
     invariants: Mapping[str, str]
     reason: str
     definitions: Mapping[str, str]
+    proofs: Mapping[str, str]
 
 
 @dataclass(frozen=True)
@@ -385,6 +387,7 @@ def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], 
         case proofs.Inference():
             own["invariants"] = {one.name: one.text for one in d.invariants}
             own["definitions"] = {one.name: one.text for one in d.definitions}
+            own["proofs"] = {one.name: one.text for one in d.proofs if one.text}
             return InferResult, dict(own, reason=d.reason or "")
         case runs.Exploration():
             own["instances"] = tuple(

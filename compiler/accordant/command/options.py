@@ -99,7 +99,7 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
     ).add_argument("file", type=Path, metavar="FILE")
     add(
         "infer",
-        help="infer the inductive invariants that a proof needs",
+        help="infer inductive invariants and liveness proofs",
         description=(
             "Infer inductive invariants that prove the safety properties for any number of nodes, "
             "and print them as declarations. Exit code 0: proved; 2: invalid input; 3: not proved."

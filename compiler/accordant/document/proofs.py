@@ -508,11 +508,21 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
         yield from self.scenarios
 
 
+class InferredProof(Record, frozen=True):
+    """The search for a proof of an `eventually`: the `text` for the end of the claim, or a `reason`."""
+
+    name: str
+    status: Literal["proved", "refuted", "unknown"]
+    text: str
+    reason: str | None
+
+
 class Inference(Document, frozen=True, kw_only=True, tag="infer"):
     """The result of `infer`. `text` has the `definitions` and `invariants`, for the spec.
 
     If they are not `complete`, they suffice for the claims `proved`, `state` could not be excluded,
-    and `attempt` is the verification with them.
+    and `attempt` is the verification with them. Otherwise `proofs` has a result for each
+    `eventually` without a written proof.
     """
 
     complete: bool
@@ -524,6 +534,7 @@ class Inference(Document, frozen=True, kw_only=True, tag="infer"):
     state: str | None
     failure: Failure | None
     attempt: Verification | None
+    proofs: list[InferredProof] = []
 
 
 class Scripts(Record, frozen=True):

@@ -190,7 +190,7 @@ class CheckProofSettings(UpgradeSettings):
 class InferSettings(Settings):
     """The options of `infer`."""
 
-    write: bool = option(FLAG, "write the invariants into the spec, after its properties", False)
+    write: bool = option(FLAG, "write the invariants and liveness proofs into the spec", False)
     time: float = option(SECONDS, TIME_LIMIT, 300.0, "--timeout", "--time")
     seed: int = option(INTEGER, "the random seed", 0)
     jobs: int | None = _jobs()

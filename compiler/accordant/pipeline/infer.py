@@ -1,4 +1,4 @@
-"""`infer`: the inductive invariants that a spec's proof needs."""
+"""`infer`: the inductive invariants that a spec's proof needs, and proofs of its liveness."""
 
 from __future__ import annotations
 
@@ -27,6 +27,7 @@ from accordant.options.settings import InferSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.lemmas import attempt_with, extended, keep, remembered, unfinished
+from accordant.pipeline.liveness_inference import infer_proofs, with_proofs
 from accordant.pipeline.spec_file import replace_text
 from accordant.verdict import FactProved, Report
 
@@ -35,7 +36,7 @@ _REPORT_SECONDS = 10.0
 
 
 def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
-    """Infer invariants. They count only once the verifier has proved the spec with them."""
+    """Infer invariants and proofs. They count only once the verifier has accepted them."""
     time, jobs, path = settings.time, processes(settings.jobs), path_of("spec", spec, library.spec)
     if settings.write and path != Path(spec):
         raise UsageError(f"`{spec}` is bundled; copy it first: accordant library --copy {spec}")
@@ -63,10 +64,14 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
         if found.complete:
             keep(one.model, found.invariants, proofs)
         failed = None if found.complete else _failed(one, found, again, call)
-    document = inference(one, found, failed)
+        advance = partial(call.advance, 0, 1)
+        seeded = dataclasses.replace(again, seed=settings.seed)
+        liveness = [*infer_proofs(one, found.invariants, seeded, advance)] if found.complete else []
+    document = structs.replace(inference(one, found, failed), proofs=liveness)
     call.report(document, Extras(warnings=Warnings.of(one.warnings)))
-    if settings.write and found.invariants:
-        after = _placed(one, found.invariants)
+    if settings.write and (found.invariants or any(proof.text for proof in liveness)):
+        proved = with_proofs(one, liveness) if liveness else one
+        after = _placed(proved, found.invariants) if found.invariants else proved.source.text
         compile_source(Source(one.source.path, after))  # never write what does not compile
         replace_text(one.source, after)
     return document

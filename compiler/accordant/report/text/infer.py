@@ -4,19 +4,34 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.document.proofs import Inference
+from accordant.document.proofs import Inference, InferredProof
 from accordant.report.text.failure import WIDTH, addition_lines, failure_lines
 from accordant.report.text.plurals import plural
 
 
 def inference_text(document: Inference) -> str:
     """Return the inferred declarations, with the rest of the report in comments."""
+    return _invariants_text(document) + "".join(map(_proof_text, document.proofs))
+
+
+def _proof_text(proof: InferredProof) -> str:
+    if proof.status == "proved":
+        return f"\n# {proof.name} is proved for any size. Add this to the claim:\n\n{proof.text}"
+    if proof.status == "refuted":
+        return f"\n# {proof.name} is refuted: {proof.reason}. `accordant verify` shows it.\n"
+    return f"\n# {proof.name} has no inferred proof: {proof.reason}.\n"
+
+
+def _invariants_text(document: Inference) -> str:
     name, text = document.protocol, document.text
+    if document.complete and not text and document.proofs:
+        return f"# No invariant is missing for the safety of {name}.\n"
     if document.complete and not text:
         return f"# {name} is proved as it is: no invariant is missing.\n"
     if document.complete:
         count = plural(len(document.invariants), "inferred invariant")
-        return f"# {name} is proved with {count}.\n\n{text}"
+        subject = f"The safety of {name}" if document.proofs else name
+        return f"# {subject} is proved with {count}.\n\n{text}"
     lines = [f"# {name} is not proved."]
     if document.attempt is not None and document.failure is not None:
         summary = failure_lines(document.attempt, document.failure, width=WIDTH - 2)

@@ -1,0 +1,123 @@
+"""Inferring the proof of an `eventually`. The search is not trusted: its text is verified."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+
+from msgspec import structs
+
+from accordant.deadline import OutOfTime, budget, limited, time_left
+from accordant.diagnostics import Source, SpecError
+from accordant.document.proofs import InferredProof
+from accordant.finite.integers import has_computed_values
+from accordant.frontend import Compiled, compile_source
+from accordant.inference.declaration import Declaration
+from accordant.model.system import Eventuality, Model
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.lemmas import extended
+from accordant.prove.facts import prove_facts, usable
+
+_CHECK_SECONDS = 5.0
+"""Seconds of model checking before the search, since a false claim has no proof."""
+
+_WIDTH = 100
+
+
+def infer_proofs(
+    one: Compiled,
+    invariants: Sequence[Declaration],
+    options: VerifyOptions,
+    progress: Callable[[str], None],
+) -> Iterator[InferredProof]:
+    """Yield a result for each claim without a proof. The spec is safe with the `invariants`."""
+    claims = [claim for claim in one.model.eventualities if not claim.proof]
+    for number, claim in enumerate(claims):
+        progress(f"inferring a proof of {claim.name}")
+        attempt = _Attempt(one, invariants, claim, options)
+        try:
+            yield limited(time_left() / (len(claims) - number), attempt.result)
+        except OutOfTime:
+            yield InferredProof(claim.name, "unknown", "", "the time limit was reached")
+
+
+def with_proofs(one: Compiled, proofs: Sequence[InferredProof]) -> Compiled:
+    """Return the spec with each proof at the end of its claim."""
+    texts, lines = {proof.name: proof.text for proof in proofs}, one.source.text.split("\n")
+    for claim in reversed(one.model.eventualities):
+        if claim.span and (text := texts.get(claim.name)):
+            lines.insert(claim.span.end_line, text.rstrip("\n"))
+    return compile_source(Source(one.source.path, "\n".join(lines)), one.protocol.imports)
+
+
+class _Attempt:
+    def __init__(
+        self,
+        one: Compiled,
+        invariants: Sequence[Declaration],
+        claim: Eventuality,
+        options: VerifyOptions,
+    ) -> None:
+        self._one, self._invariants, self._claim, self._options = one, invariants, claim, options
+
+    def _model(self, one: Compiled) -> Model:
+        model = (extended(one, self._invariants) if self._invariants else one).model
+        return structs.replace(model, scenarios=(), possibilities=())
+
+    def result(self) -> InferredProof:
+        from accordant.inference.liveness.search import BOUNDS, Search
+        from accordant.modelcheck.liveness.eventually import decide
+
+        model, claim, options = self._model(self._one), self._claim, self._options
+        seconds = min(_CHECK_SECONDS, time_left() / 4)
+        if decide(model, claim, seconds, options.cache).status == "refuted":
+            return InferredProof(claim.name, "refuted", "", "a fair execution violates it")
+        if reason := _unsupported(model, claim):
+            return InferredProof(claim.name, "unknown", "", reason)
+        facts, reason = usable(model, prove_facts(model, options.cache)), "the search found none"
+        for number, bounds in enumerate(BOUNDS):
+            try:
+                with budget(time_left() / (1 + (bounds is not BOUNDS[-1]))):
+                    steps = Search(model, claim, facts, bounds, options.seed + number).steps()
+            except OutOfTime:
+                reason = "the time limit was reached"
+                continue
+            if steps is not None:
+                text = "".join(f"{line}\n" for line in ("    proof:", *_wrapped(steps)))
+                if self._is_verified(proof := InferredProof(claim.name, "proved", text, None)):
+                    return proof
+                reason = "the prover did not confirm the steps that were found in a small instance"
+        return InferredProof(claim.name, "unknown", "", reason)
+
+    def _is_verified(self, proof: InferredProof) -> bool:
+        try:
+            model = self._model(with_proofs(self._one, [proof]))
+        except SpecError:
+            return False
+        options = replace(self._options, only=(proof.name,), instances=True)
+        report = verify(model, replace(options, timeout=time_left() / 2))
+        return [result.status for result in report.eventualities] == ["proved"]
+
+
+def _unsupported(model: Model, claim: Eventuality) -> str:
+    """Return why no proof is looked for, if that is so."""
+    if model.clocks is not None:
+        return "a spec with clocks cannot have a liveness proof"
+    if has_computed_values(model):
+        return "proofs are not inferred for specs with integers, lists or map values"
+    if any(columns != 1 for _, columns in claim.names):
+        return "proofs are not inferred if a variable of the claim is a tuple, record or union"
+    return ""
+
+
+def _wrapped(steps: Sequence[str]) -> Iterator[str]:
+    """Yield the lines of steps. Long ones are broken before a connective."""
+    for step in steps:
+        line = " " * 7
+        for part in re.split(r" (?=(?:implies|and|or) )", step):
+            if line.strip() and len(f"{line} {part}") > _WIDTH:
+                yield line
+                line = " " * 11
+            line += f" {part}"
+        yield line

@@ -1,0 +1,33 @@
+"""`infer` finds proofs that `verify` accepts, and none of a false claim."""
+
+from __future__ import annotations
+
+import re
+
+import accordant
+import pytest
+
+from .test_rule import FALSE, HANDSHAKE
+
+
+def bare(folder, text):
+    (path := folder / "spec.accord").write_text(re.sub(r"    proof:\n(        .*\n)*", "", text))
+    return path
+
+
+@pytest.mark.ci
+def test_a_written_proof_is_verified_and_checked(tmp_path):
+    spec = bare(tmp_path, HANDSHAKE)
+    result = accordant.infer(spec, write=True, jobs=1)
+    assert result.proofs["joins"] in spec.read_text()
+    checked = accordant.verify(spec, check=True, jobs=1)
+    assert (checked.status, checked.claim("joins").status) == ("proved", "proved")
+
+
+@pytest.mark.ci
+def test_a_false_claim_gets_no_proof(tmp_path):
+    spec = bare(tmp_path, FALSE["sent once"])
+    before = spec.read_text()
+    result = accordant.infer(spec, write=True, jobs=1)
+    assert (result.proofs, spec.read_text()) == ({}, before)
+    assert "joins is refuted" in result.text
