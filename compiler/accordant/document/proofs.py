@@ -509,7 +509,7 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
 
 
 class InferredProof(Record, frozen=True):
-    """The search for a proof of an `eventually`: the `text` for the end of the claim, or a `reason`."""
+    """The inferred proof of an `eventually` as `text`, or the `reason` why there is none."""
 
     name: str
     status: Literal["proved", "refuted", "unknown"]

@@ -106,7 +106,7 @@ class Facts:
         return [*(fact.literal for fact in self.all if fact.rank <= query.rank), *query.literals]
 
     def example(self, query: Query, learn: bool = True) -> tuple[Values, Values] | None:
-        """Return a counterexample, with `learn` one that no lemma excludes; None if there is none."""
+        """Return a counterexample, with `learn` one that no lemma excludes, if any."""
         instance = self._instance
         while instance.core(assumed := self._assumed(query)) is None:
             states = instance.example(assumed)

@@ -219,7 +219,7 @@ class Instance:
             last = [left.pop()]
 
     def example(self, literals: Sequence[Literal]) -> tuple[Values, Values]:
-        """Return the states of a step with the last literals, as near to the initial one as can be."""
+        """Return the states of a step with the last literals, near to the initial state."""
         true = self._true = self._solver.model
         while unusual := [literal for literal in self._usual if literal not in true]:
             switch = self.gates.variable()

@@ -8,7 +8,7 @@ the events that it causes come first. Where that ends, each set that no step add
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import combinations_with_replacement, count
+from itertools import chain, combinations_with_replacement, count
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -88,7 +88,7 @@ class Search:
         self._atoms, self._constants = Atoms(model, fairness, constants), constants
         fair = [symbol for symbol in fairness.symbols if not fairness.why_unfair(symbol)]
         rows = {s: [_constant(f"{v.name} of {s}", v.sort) for v in row_of(s)] for s in fair}
-        added = (s for c in (*constants, *sum(rows.values(), [])) for s in symbols_of(c))
+        added = (s for c in (*constants, *chain(*rows.values())) for s in symbols_of(c))
         known = [one.formula for one in (*model.axioms, *facts, *model.properties)]
         scope = Scope(tuple(bounds.sizes.by_name(model).items()), (), free_quorums=True)
         whole = replace(model, symbols=(*model.symbols, *added))
@@ -106,10 +106,13 @@ class Search:
         for sort, less in self._model.orders.items() if self._fairness.quiet_start != TRUE else ():
             top, parts = _constant(next(names), sort), list[Term]()
             for s in self._model.symbols:
-                if s.kind == "variable" and s.result == sort and len(s.arguments) == 1:
-                    if s.arguments[0] in roles:
-                        above = Apply(less, (top, Apply(s, row_of(s))))
-                        parts.append(forall(row_of(s), negation(above)))
+                if (s.kind, s.result, [a in roles for a in s.arguments]) == (
+                    "variable",
+                    sort,
+                    [True],
+                ):
+                    above = Apply(less, (top, Apply(s, row_of(s))))
+                    parts.append(forall(row_of(s), negation(above)))
             if parts:
                 yield top, conjunction(parts)
 
@@ -205,16 +208,14 @@ class Search:
         nodes = {c for c in self._constants if (c.sort, False) in self._model.role_sorts()}
         parts = dict[Literal, tuple[Term, Term]]()
         for part in (*self._atoms.over(variables, without), *self._goals()):
-            if isinstance(part, Apply) and len(part.arguments) > 2 and nodes & {*part.arguments}:
-                if {*variables} & {*part.arguments}:
-                    continue  # there are many, and equations can say most of it
+            used = part.arguments if isinstance(part, Apply) else ()
+            if len(used) > 2 and nodes & {*used} and {*variables} & {*used}:
+                continue  # there are many, and equations can say most of it
             now = instance.before.closed(closed := forms.instantiate(part, given))
             if abs(now) != TRUE_LITERAL and now not in parts:
                 parts |= {now: (part, closed), -now: (negation(part), negation(closed))}
-        equations = {x for x, (part, _) in parts.items() if isinstance(part, Equal)}
-        parts = dict(
-            sorted(parts.items(), key=lambda x: (-x[0] in equations) - (x[0] in equations))
-        )
+        same = {x for x, (part, _) in parts.items() if isinstance(part, Equal)}
+        parts = dict(sorted(parts.items(), key=lambda x: (-x[0] in same) - (x[0] in same)))
         ends, cone = (
             instance.gates.disjunction((served, -stays)),
             instance.gates.cone([pending, *parts]),
@@ -336,9 +337,9 @@ class Search:
             formula = negation(exists(event.variables, event.atom))
             now, then = self._both(formula)
             broken = (quiet, -now), (now, -then)
-            if facts.core(facts.in_tail(-now)) is None:
-                if not any(facts.example(facts.in_tail(*literals)) for literals in broken):
-                    facts.step("always", (), formula, now, *broken)
+            is_new = facts.core(facts.in_tail(-now)) is None
+            if is_new and not any(facts.example(facts.in_tail(*literals)) for literals in broken):
+                facts.step("always", (), formula, now, *broken)
         return facts.rank > number
 
 
