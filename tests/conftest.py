@@ -39,6 +39,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[Any]) -> No
     """Mark as `ci` the cases of a test that its `default_cases` do not name, unless `slow`."""
     unused: dict[tuple[str, str], bool] = {}
     for item in items:
+        slow = (pattern for one in item.iter_markers("slow_cases") for pattern in one.args)
+        if any(fnmatchcase(item.callspec.id, pattern) for pattern in slow):
+            item.add_marker(pytest.mark.slow)
         if item.get_closest_marker("slow"):
             item.own_markers = [one for one in item.own_markers if one.name != "ci"]
             continue

@@ -47,6 +47,7 @@ def test_an_observed_remove_set_with_version_vectors_is_proved():
 @pytest.mark.parametrize(
     "name", sorted({path.stem for path in FOLDER.glob("*.accord")} - {"or_set_vectors"})
 )
+@pytest.mark.slow_cases("or_set_causal", "lww_*", "dotted_set", "causal_length")
 def test_a_crdt_is_proved_from_safety_alone(name):
     assert_proved(compiled(name))
 

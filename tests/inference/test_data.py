@@ -53,6 +53,7 @@ def bodies(found):
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.ci] * (name in SLOW)) for name in PATHS]
 )
+@pytest.mark.slow_cases("epochs", "retries", "shelves", "pods", "clocks")
 def test_it_is_proved_from_safety_alone(name):
     one = compiled(PATHS[name].read_text())
     found = infer(one.model)

@@ -56,6 +56,7 @@ def statuses(one, found, only=()):
 
 @pytest.mark.ci
 @pytest.mark.parametrize("name", NAMES)
+@pytest.mark.slow_cases("pn_counter", "auction")
 def test_it_is_proved_from_safety_alone(name):
     one = compiled(text_of(name))
     found = infer(one.model)
@@ -151,6 +152,7 @@ safety bounded: Clock.seen <= 200000
 
 @pytest.mark.ci
 @pytest.mark.parametrize("seed", range(6))
+@pytest.mark.slow_cases("0", "2", "5")
 def test_random_specs_get_invariants_that_the_verifier_accepts(seed):
     one = compiled(next(specs(WITH_INTEGERS + seed, asserts=bool(seed % 2)))[1])
     found = find(one.model, Options(seconds=20.0))

@@ -100,6 +100,7 @@ def test_the_bounded_search_comes_first_where_logs_are_compared(path, expected):
 
 @pytest.mark.ci
 @pytest.mark.parametrize("name", ["read_index", "terms"])
+@pytest.mark.slow_cases("terms")
 def test_the_written_invariants_are_proved(name):
     report = verify(compile_spec(f"tests/inference/logs/{name}.accord").model, CHECK)
     assert {result.status for result in report.properties} == {"proved"}
@@ -108,9 +109,9 @@ def test_the_written_invariants_are_proved(name):
 @pytest.mark.parametrize(
     "name",
     [
-        *(pytest.param(n, marks=pytest.mark.ci) for n in ("read_index", "terms", "textbook_raft")),
+        *(pytest.param(n, marks=pytest.mark.ci) for n in ("read_index", "textbook_raft")),
         *(pytest.param(n, marks=pytest.mark.slow) for n in ("plain_raft", "pre_vote", "step_down")),
-        pytest.param("high_watermark", marks=pytest.mark.ci),
+        *(pytest.param(n, marks=pytest.mark.slow) for n in ("terms", "high_watermark")),
     ],
 )
 def test_it_is_proved_from_safety_alone(name):
@@ -118,7 +119,7 @@ def test_it_is_proved_from_safety_alone(name):
     assert verdict(one, infer(one.model)) == "proved"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_written_out_invariants_are_proved_without_the_hints_of_inference():
     one = without_invariants("fetch")
     found = infer(one.model)

@@ -67,6 +67,7 @@ def test_a_list_without_quorums_is_no_replicated_log():
     ],
     ids=lambda path: path.stem,
 )
+@pytest.mark.slow_cases("viewstamped_replication")
 def test_logs_are_proved_from_safety_alone(path):
     one = bare(path)
     assert "ghost" not in one.source.text

@@ -37,8 +37,8 @@ print(*(one.text for one in found.invariants))
     [
         "tests/inference/protocols/handover",
         pytest.param("specs/shard_transfer", marks=pytest.mark.ci),
-        pytest.param("specs/consistent_hashing", marks=pytest.mark.ci),
-        pytest.param("tests/inference/logs/high_watermark", marks=pytest.mark.ci),
+        pytest.param("specs/consistent_hashing", marks=pytest.mark.slow),
+        pytest.param("tests/inference/logs/high_watermark", marks=pytest.mark.slow),
     ],
 )
 def test_two_processes_ask_the_solvers_the_same_questions(name):
