@@ -32,7 +32,7 @@ VARIABLES = {"self", "size", "total", "now"}
 # Common as names, so they need a pattern that looks at the words around them.
 CONTEXTUAL = set(
     words("match case pass linearize network clocks drift percent ppm pending invoked linearized")
-) | {"fifo", "once", "reliable", "unreliable", "stable", "fair", "always"}
+) | {"fifo", "once", "reliable", "unreliable", "stable", "fair", "always", "demand"}
 
 DECLARATIONS = {"protocol", *DECLARATION_WORDS} - CONTEXTUAL - {"byzantine"}
 PARTS = set(ROLE_WORDS) - MODIFIERS - {"on"}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -64,6 +64,22 @@ def compile_source(source: Source, imports: Sequence[Source] = ()) -> Compiled:
     if flaws:
         raise InternalError("the model is not well formed: " + "; ".join(flaws))
     return Compiled(source, protocol, model, tuple(diagnostics.sorted()))
+
+
+def demanding(one: Compiled, names: Collection[str]) -> Compiled:
+    """Return a spec in which the named claims are no longer `on demand`.
+
+    The words are blanked in its text, so that all places stay, and so that the claims are still
+    there when the text is compiled again with inferred invariants.
+    """
+    words = [word for p in one.protocol.properties if p.name in names for word in p.on_demand]
+    if not words:
+        return one
+    lines = [*one.source.lines]
+    for word in words:
+        line, start, end = lines[word.line - 1], word.column - 1, word.end_column - 1
+        lines[word.line - 1] = line[:start].ljust(end) + line[end:]
+    return compile_source(Source(one.source.path, "\n".join(lines)), one.protocol.imports)
 
 
 def is_built_from(module: Module, compiled: Compiled) -> bool:

@@ -225,6 +225,7 @@ def simulate(
     steps: int = SimulateSettings.steps,
     check: Literal["every", "end", "off"] = "every",
     safety_only: bool = False,
+    on_demand: bool = False,
     faults: Literal["all", "none"] = "all",
     spec: PathLike | None = None,
     replay: PathLike | Schedule | None = None,

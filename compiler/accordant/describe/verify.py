@@ -30,6 +30,7 @@ from accordant.verdict import (
     FactProved,
     FactRefuted,
     FactResult,
+    Finding,
     Impossible,
     LinearizabilityResult,
     NotReached,
@@ -89,9 +90,15 @@ def verification(
         obligations=[_obligation(model, one) for one in report.obligations],
         findings=[
             doc.Finding(f.severity, f.kind, f.name, f.message, place(f.span), f.undecided)
-            for f in report.findings
+            for f in (*report.findings, *(() if report.selected else _on_demand(model)))
         ],
     )
+
+
+def _on_demand(model: Model) -> Iterator[Finding]:
+    for name, span in model.on_demand:
+        message = f"{name} is `on demand`, and was not checked; `--only {name}` checks it"
+        yield Finding("note", "on_demand", name, message, span)
 
 
 def with_verdict(

@@ -166,8 +166,11 @@ def lower(protocol: checked.Protocol) -> Model:
             if p.kind == "possible"
         ),
         eventualities=tuple(
-            _eventuality(storage, p) for p in protocol.properties if p.kind == "eventually"
+            _eventuality(storage, p)
+            for p in protocol.properties
+            if p.kind == "eventually" and not p.on_demand
         ),
+        on_demand=tuple((p.name, p.span) for p in protocol.properties if p.on_demand),
         scenarios=tuple(lower_scenario(storage, actions, s) for s in protocol.scenarios),
         byzantine=tuple(lower_faults(byzantine) for byzantine in protocol.byzantine),
         timers=tuple(timer for role in protocol.roles for timer in _Timers(storage, role).all),

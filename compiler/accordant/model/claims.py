@@ -14,6 +14,7 @@ def names_of(model: Model) -> tuple[str, ...]:
         *(property_.name for property_ in model.properties),
         *(possibility.name for possibility in model.possibilities),
         *(eventuality.name for eventuality in model.eventualities),
+        *(name for name, _ in model.on_demand),
         *(claim.name for claim in model.linearizabilities),
         *(scenario.name for scenario in model.scenarios),
         *(action.name for action in model.actions),

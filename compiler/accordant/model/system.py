@@ -541,6 +541,7 @@ class Model(Struct, frozen=True):
     positions: Sort | None = None  # the ordered sort of the positions of pending messages
     clocks: ClockLayout | None = None
     linearizabilities: tuple[Linearizability, ...] = ()
+    on_demand: tuple[tuple[str, Span], ...] = ()  # the claims that are left out
 
     @property
     def assumed(self) -> tuple[Span, ...]:

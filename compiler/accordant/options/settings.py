@@ -256,6 +256,7 @@ class SimulateSettings(Settings):
     safety_only: bool = option(
         FLAG, "evaluate safety properties, not invariants or `eventually` properties", False
     )
+    on_demand: bool = option(FLAG, "also check the `eventually` properties `on demand`", False)
     faults: Literal["all", "none"] = option(
         one_of("all", "none"), "inject every kind of fault, or none", "all"
     )
@@ -293,6 +294,13 @@ class SimulateSettings(Settings):
         others = self.previous or self.mode or self.workers or self.check != "every"
         if self.play is not None and others:
             raise UsageError("--play cannot be combined with --from, --mode, --workers or --check")
+        if self.on_demand and (
+            self.previous or self.mode or self.safety_only or self.check == "off"
+        ):
+            raise UsageError(
+                "--on-demand cannot be combined with --from, --mode, --safety-only or --check off, "
+                "which leave out liveness"
+            )
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -86,6 +86,7 @@ def _uncovered(model: Model) -> Iterator[str]:
     yield from (f"linearizable {c.name}" for c in model.linearizabilities if c.marks is None)
     yield from (f"possible {claim.name}" for claim in model.possibilities)
     yield from (f"eventually {claim.name}" for claim in model.eventualities)
+    yield from (f"eventually {name}" for name, _ in model.on_demand)
     yield from (f"scenario {claim.name}" for claim in model.scenarios)
 
 

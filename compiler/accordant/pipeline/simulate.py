@@ -26,7 +26,7 @@ from accordant.describe.simulate import run_again, simulation
 from accordant.document import runs
 from accordant.document.status import UNFINISHED
 from accordant.errors import UsageError
-from accordant.frontend import Compiled, compile_file, compile_spec_of
+from accordant.frontend import Compiled, compile_file, compile_spec_of, demanding
 from accordant.model.system import Model
 from accordant.options.kinds import path_of, sizes_of
 from accordant.options.settings import Mode, SimulateSettings
@@ -86,6 +86,8 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
         if check != "off":
             advice = "restore the spec" if settings.play else "run without checks with --check off"
             one = compile_spec_of(code, path, settings.spec, advice)
+            if settings.on_demand or replay is not None:
+                one = demanding(one, dict(one.model.on_demand))
     if settings.play is not None:
         from accordant.pipeline.play import ModelBasedTest
 

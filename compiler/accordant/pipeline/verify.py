@@ -18,7 +18,7 @@ from accordant.describe.verify import verification, with_verdict
 from accordant.document.proofs import Verification
 from accordant.document.status import UNFINISHED
 from accordant.errors import UsageError
-from accordant.frontend import Compiled, compile_within
+from accordant.frontend import Compiled, compile_within, demanding
 from accordant.model.claims import names_of
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
@@ -49,7 +49,7 @@ def verify(
         check_writable(settings.certificate)
 
     # Compile all specs before any is proved, so that errors show at once.
-    compiled = [compile_within(path, settings.timeout) for path in paths]
+    compiled = [demanding(compile_within(path, settings.timeout), settings.only) for path in paths]
     _check_selection(settings, compiled)
     plans = [None if settings.only else plan_of(one, settings) for one in compiled]
 

@@ -60,7 +60,7 @@ class _Shared(NamedTuple):
 
 
 class _Proviso(NamedTuple):
-    """`when stable`, `with fair a, b` or `without a, b`, by its last keyword."""
+    """`when stable`, `with fair a, b`, `without a, b` or `on demand`, by its last keyword."""
 
     word: str
     names: tuple[tree.Name, ...]
@@ -435,6 +435,7 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
             always=progress.always,
             fair=tuple(name for one in provisos if one.word == "fair" for name in one.names),
             proof=next((tuple(part) for part in parts if isinstance(part, list)), ()),
+            on_demand=tuple(name for one in provisos if one.word == "demand" for name in one.names),
         )
 
     def proof(self, meta: Meta, *steps: tree.ProofStep) -> list[tree.ProofStep]:
@@ -447,6 +448,9 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
 
     def proviso(self, meta: Meta, word: Token, *names: tree.Name) -> _Proviso:
         return _Proviso(str(word), names)
+
+    def on_demand(self, meta: Meta, *words: Token) -> _Proviso:
+        return _Proviso("demand", tuple(self.name(meta, word) for word in words))
 
     def linearizable(
         self,

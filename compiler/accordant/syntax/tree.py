@@ -799,6 +799,7 @@ class PropertyDeclaration(Struct, frozen=True):
     `eventually p: a leads to b` has the body `a implies b`, under the same quantifiers. `without`
     has the roles that this or a `possible` does without, and the timers that this does. `stable`,
     `always` and `fair` stand for its `when stable`, `leads to always` and `with fair`.
+    `on_demand` has these two words, if they are there.
     `linearizable p: Object by field` has the name of the object as its body.
     """
 
@@ -813,6 +814,7 @@ class PropertyDeclaration(Struct, frozen=True):
     always: bool = False
     fair: tuple[Name, ...] = ()
     proof: tuple[ProofStep, ...] = ()
+    on_demand: tuple[Name, ...] = ()
 
 
 class VariableDeclaration(Struct, frozen=True):

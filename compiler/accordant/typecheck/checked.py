@@ -279,7 +279,8 @@ class Property(Placed, frozen=True):
     The last two do `without` some roles, the last also without some `timers`. The body of an
     `eventually` is an `implies` under any number of `forall`. What is assumed here is assumed of
     constants, and holds while the protocol runs. An `eventually` may assume a `stable` network and
-    `fair` requests and questions, and may claim that its goal then `always` holds.
+    `fair` requests and questions, and may claim that its goal then `always` holds. `on_demand`
+    has the places of the words that keep it out of the model.
     """
 
     kind: Literal["safety", "invariant", "fact", "assume", "possible", "eventually"]
@@ -293,6 +294,7 @@ class Property(Placed, frozen=True):
     always: bool = False
     fair: tuple[str, ...] = ()
     proof: tuple[ProofStep, ...] = ()
+    on_demand: tuple[Span, ...] = ()
 
 
 # --- expressions -------------------------------------------------------------------------

@@ -496,6 +496,7 @@ class _ProtocolCheck:
             declaration.always,
             tuple(dict.fromkeys(name.text for name in declaration.fair if self._can_be_fair(name))),
             proof,
+            tuple(word.span for word in declaration.on_demand),
         )
 
     def _can_be_fair(self, name: tree.Name) -> bool:

@@ -22,6 +22,7 @@ RULES: Mapping[str, str] = {
     "vacuity_unknown": "An initial state is found within the time limit.",
     "out_of_time": "Every check ends within the time limit.",
     "dead_action": "Every action is reachable.",
+    "on_demand": "A liveness property is checked only when it is named.",
     "unseen_action": "Every action occurs in a small instance or a scenario.",
     "redundant": "An invariant does not follow from the others.",
     "nothing_claimed": "A spec has a claim to check.",

@@ -1,0 +1,46 @@
+"""A claim `on demand` is checked when it is asked for, and otherwise reported as left out."""
+
+import accordant
+import pytest
+
+from .test_rule import FALSE, HANDSHAKE
+
+SAFETY = "safety asked: forall c: Client: c.joined implies sent Welcome to c\n"
+
+
+def written(folder, text, words="on demand"):
+    assert text.count("eventually joins") == 1
+    text = text.replace("eventually joins", f"{SAFETY}eventually joins {words}")
+    (path := folder / "spec.accord").write_text(text)
+    return path
+
+
+def test_a_false_claim_is_left_out_with_a_note_until_it_is_named(tmp_path):
+    spec = written(tmp_path, FALSE["sent once"])
+    whole = accordant.verify(spec, jobs=1)
+    assert (whole.status, whole.data["eventualities"]) == ("proved", [])
+    assert [f["name"] for f in whole.data["findings"] if f["kind"] == "on_demand"] == ["joins"]
+    assert "`--only joins` checks it" in whole.text
+    assert accordant.verify(spec, only="joins", jobs=1).exit_code == 1
+
+
+def test_its_proof_is_checked(tmp_path):
+    spec = written(tmp_path, HANDSHAKE, "on  demand when stable")
+    result = accordant.verify(spec, only="joins", check=True, jobs=1)
+    assert (result.status, result.claim("joins").status) == ("proved", "proved")
+
+
+def test_a_certificate_does_not_cover_it(tmp_path):
+    spec, file = written(tmp_path, HANDSHAKE), tmp_path / "proof.json"
+    accordant.verify(spec, certificate=file, jobs=1)
+    assert accordant.check_proof(file, spec=spec, jobs=1).data["uncovered"] == ["eventually joins"]
+
+
+def test_the_simulator_checks_it_when_asked_and_replays_the_stall(tmp_path):
+    accordant.build(written(tmp_path, FALSE["sent once"]), output=tmp_path, unproved=True)
+    module, saved = tmp_path / "spec.py", tmp_path / "stuck.json"
+    assert accordant.simulate(module, seeds=20, jobs=1).exit_code == 0
+    assert accordant.simulate(module, seeds=20, jobs=1, on_demand=True, save=saved).exit_code == 1
+    assert accordant.simulate(module, replay=saved).exit_code == 1
+    with pytest.raises(accordant.UsageError, match="leave out liveness"):
+        accordant.simulate(module, on_demand=True, safety_only=True)
