@@ -26,6 +26,7 @@ FILES = [path.stem for path in sorted((ROOT / "tests/inference/protocols").glob(
     "name",
     [name if name in QUICK else pytest.param(name, marks=pytest.mark.ci) for name in FILES],
 )
+@pytest.mark.slow_cases("suzuki_kasami", "german")
 def test_it_is_proved_from_safety_alone(name: str) -> None:
     one = compile_spec(f"tests/inference/protocols/{name}.accord")
     found = infer(one.model)
@@ -36,8 +37,15 @@ def test_it_is_proved_from_safety_alone(name: str) -> None:
 
 @pytest.mark.ci
 @pytest.mark.parametrize(
-    "name", ["previous/multi_paxos_1", "reliable_broadcast", "shard_transfer", "three_phase_commit"]
+    "name",
+    [
+        "previous/multi_paxos_1",
+        "reliable_broadcast",
+        "shard_transfer",
+        "previous/three_phase_commit_1",
+    ],
 )
+@pytest.mark.slow_cases("previous/*")
 def test_a_spec_of_the_library_is_proved_without_its_invariants(name: str) -> None:
     one = bare(ROOT / f"specs/{name}.accord")
     assert verdict(one, infer(one.model)) == "proved"

@@ -7,7 +7,7 @@ from tests.compiling import ROOT
 
 SPECS = sorted((ROOT / "specs").glob("*.accord"))
 LARGE = {"logless_reconfiguration", "multi_paxos", "primary_backup", "raft"}
-LARGE |= {"viewstamped_replication"}
+LARGE |= {"three_phase_commit", "viewstamped_replication"}
 """These take minutes, so `.ci/run` runs them beside its last checks."""
 
 
