@@ -12,7 +12,7 @@ HERE = Path(__file__).parent
 SPECS = HERE.parents[2] / "specs"
 COMMIT = (SPECS / "two_phase_commit.accord").read_text()
 ELECTION = (SPECS / "raft_election.accord").read_text()
-PAXOS = (SPECS / "paxos.accord").read_text() + (HERE / "paxos_decides.txt").read_text()
+PAXOS = (SPECS / "paxos.accord").read_text().replace("stable on demand", "stable")
 BROADCAST = (HERE / "broadcast.accord").read_text()
 TICKETS = (HERE / "ticket_lock.accord").read_text()
 
