@@ -254,6 +254,23 @@ RESTARTS = (
 PLAIN = (" when stable", "")
 DUPLICATES = (SPECS / "endless_duplicates.accord").read_text("utf-8")
 
+BLOCKED = """protocol Blocked
+message Suspect
+role Monitor single never crashes:
+    on Suspect from w: assume w is down
+role Worker single stops:
+    const healthy: bool
+    done: bool
+    timer work
+    on start: arm work
+    on timeout work:
+        if healthy: done := true
+        else:
+            send Suspect to Monitor
+            arm work
+eventually finishes when stable: true leads to Worker.done or Worker is down
+"""
+
 CASES = {
     "growing rounds": (RETRY, "holds"),
     "sent once": (edited(RETRY, ONCE), "refuted: nothing moves because nothing resends `Ping`"),
@@ -276,6 +293,7 @@ CASES = {
         ),
         "unknown",
     ),
+    "no delivery in the execution that stalls": (BLOCKED, "unknown"),
     "clocks": (
         edited(RETRY, ("\ncounter", "\nclocks drift 0\ncounter"), ("r = round", "r > round")),
         "ignoring `Pong`",

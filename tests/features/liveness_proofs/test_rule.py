@@ -248,3 +248,18 @@ eventually once: forall {names}: Node:
     proof != choose and inductive = meanwhile leads to shrinks = armed or proof.held is some never
 """
     assert not compile_source(Source("spec.accord", text)).model.eventualities[0].proof
+
+
+def test_a_lasso_shows_an_ignored_timer_with_a_union_field(tmp_path):
+    text = """protocol Ignored
+union Kind: Urgent(flag: bool), Idle
+role Node never crashes:
+    done: bool
+    const kind: Kind
+    timer due(kind: Kind)
+    on start: arm due(kind)
+    on timeout due(Urgent(_)): done := true
+eventually ends:
+    forall n: Node: true leads to n.done
+"""
+    assert claim(tmp_path, text)["status"] == "refuted"

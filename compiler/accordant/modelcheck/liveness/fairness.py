@@ -29,6 +29,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from typing import Final
 
 from msgspec.structs import replace
@@ -38,6 +39,7 @@ from accordant.finite.links import blocked, new_positions, unblocked
 from accordant.finite.normal import assume
 from accordant.finite.priority import event_inputs, refused
 from accordant.finite.ranges import collection_sorts, computed_sorts
+from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import (
     Action,
@@ -381,7 +383,8 @@ def with_timers(model: Model) -> Iterator[Action]:
         for timer in timers:
             formals = _formals(timer.armed.arguments)
             row = (node, *(Var(f"field {n}", f.sort) for n, f in enumerate(formals[1:])))
-            fields = tuple(FieldParameters((variable,)) for variable in row[1:])
+            columns, widths = iter(row[1:]), (len(leaves(shape)) for shape in timer.fields)
+            fields = tuple(FieldParameters(tuple(islice(columns, width))) for width in widths)
             same = conjunction(equal(f, v) for f, v in zip(formals, row, strict=True))
             gone = conjunction((Apply(timer.armed, formals), negation(same)))
             trigger = TimedOut(timer.name, fields)

@@ -85,6 +85,7 @@ class StableNetwork(Survey):
         }
         self._further = _FURTHER[0]
         self._due, self._stable, self._comes = set[Scope](), set[Scope](), False
+        self._blocked = False
 
     def verdict(self) -> Verdict:
         """See `Survey`."""
@@ -153,6 +154,7 @@ class StableNetwork(Survey):
             stall = search.standstill() or (search.exchange() if echoing(self.model) else None)
             if stall := stall or search.livelock():
                 return self._refuted(instance, scope, row, stall, _faster(search, stall))
+            self._blocked |= search.is_blocked()
             goals = {mark.after >> number & 1 for mark in kinds if mark.before >> number & 1}
             self._due |= {scope} if goals else set()
             self.tested |= {scope} if 0 in goals else set()
@@ -180,6 +182,11 @@ class StableNetwork(Survey):
             return self.untested("the premise never holds")
         if self.tested.isdisjoint(self.explored):
             return self.untested("the goal already holds wherever the premise does")
+        if self._blocked:
+            return Unknown(
+                "an `assume` can keep a message in flight for ever, and then no timer fires on a "
+                "stable network; use `require` in its handler, or leave out `when stable`"
+            )
         decided = {self.nodes(scope) for scope in self.deciding}
         required = {self.nodes(scope) for scope in self.required}
         for scope, explored in self.explored.items():

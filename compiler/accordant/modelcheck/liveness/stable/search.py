@@ -27,7 +27,7 @@ from accordant.modelcheck.liveness.fairness import FULL, Event
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, Narrowing
-from accordant.modelcheck.liveness.stable.phases import CHOICES, ENTRY, QUIET
+from accordant.modelcheck.liveness.stable.phases import CHOICES, CROWDED, ENTRY, QUIET
 from accordant.modelcheck.liveness.stable.zones import Delay, Zone
 from accordant.native.build import TooLarge
 
@@ -174,6 +174,14 @@ class Search:
         """Return a stall in which nothing has to happen."""
         idle = (n for n in self._quiet if not self._can[n] & (self._awaited | self._fails))
         return next((self._stall(node, ()) for node in idle), None)
+
+    def is_blocked(self) -> bool:
+        """Whether messages are in flight somewhere of which none can be taken or ignored.
+
+        That takes an `assume`. No timer fires there, so what would follow is not searched.
+        """
+        explained = self._is_quiet | self._awaited | self._instance.rows_of(CROWDED.symbol("can"))
+        return not all(can & explained for can in self._can)
 
     def exchange(self) -> Stall | None:
         """Return a stall in which messages are exchanged for ever."""
