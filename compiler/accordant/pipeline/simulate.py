@@ -33,6 +33,7 @@ from accordant.options.settings import Mode, SimulateSettings
 from accordant.pipeline.calls import Call, Extras, processes, worker_pool
 from accordant.pipeline.constants import constants_of
 from accordant.pipeline.replay import run_schedule, save_schedule
+from accordant.pipeline.timing import has_other_timing
 from accordant.report.html.document import Execution
 from accordant.report.text.plurals import plural
 from accordant.testing.campaign import (
@@ -112,6 +113,10 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
         jobs=processes(settings.jobs),
         invariants=not settings.safety_only,
     )
+    stale = {}
+    if one is not None and plan.liveness(code) and has_other_timing(path, one):
+        stale["liveness"] = f"the timers of {path} are not those of its spec; build it again"
+        call.warn(f"warning: {stale['liveness']}")
     if test is not None:
         return test.campaign(plan, settings.save)
     with worker_pool(settings.workers) as pool:
@@ -121,7 +126,7 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
     shrunk = broken.reproduced.shrunk.schedule if broken and broken.reproduced else None
     saved = None if shrunk is None else save_schedule(code, shrunk, settings.save, seed, call)
     status = "violation" if broken else "no violation" if result.handled else "nothing checked"
-    unchecked = _unchecked(code, plan.model, result) if status == "no violation" else {}
+    unchecked = _unchecked(code, plan.model, result) | stale if status == "no violation" else {}
     status = "unknown" if unchecked else status
     document = simulation(code, path, plan, result, status, broken, unchecked, saved, named)
     objects = {"violation": violation, "seed": seed, "schedule": shrunk}
