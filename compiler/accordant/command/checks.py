@@ -68,8 +68,9 @@ def infer(options: Namespace) -> int:
     with output(options, "infer") as shown, interruptible():
         chosen = settings_of(settings.InferSettings, options)
         result = run(infer, options.file, chosen, shown)
-    if chosen.write and result.invariants:
-        count = plural(len(result.invariants), "invariant")
+    if chosen.write and (result.invariants or result.proofs):
+        counts = (len(result.invariants), "invariant"), (len(result.proofs), "proof")
+        count = " and ".join(plural(number, word) for number, word in counts if number)
         written = f"{result.file}: {count} written{'' if result.ok else '; more are needed'}"
         print(written, file=sys.stderr if options.json else sys.stdout)
     return shown.exit_code

@@ -25,6 +25,7 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
     """Return how many obligations are proved, or why the proof does not count."""
     if proof.failed is None:
         return doc.LivenessProof(len(proof.obligations), proof.reason or None, None, None)
+    from accordant.model.fairness import pending_symbol
     from accordant.model.liveness_rule import EVENT, step_name
 
     obligation, verdict = proof.failed.obligation, proof.failed.verdict
@@ -36,7 +37,10 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
         words = _CLAIMS[step.kind][bool(handler)].format(handler)
         if action and action.name.endswith(f"{EVENT})"):
             words = f"has an event that {handler} restarts, or takes without a contradiction"
-            if not claim.stable:
+            with_fields = (
+                pending_symbol(h) for m in model.messages if m.fields for h in m.histories
+            )
+            if not (claim.stable or symbols_of(step.formula).isdisjoint(with_fields)):
                 words += (
                     "; a lossy message is pending only with the values of the claim's variables"
                 )
@@ -47,6 +51,7 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
         words = "does not follow: " + (
             "the goal may still be false" if claim.always else "the steps allow an endless wait"
         )
+    words += "; a proof cannot use `with fair`" * bool(claim.fair)
     where = place(step.span if step else claim.span)
     if isinstance(verdict, Refuted):
         state = "\n".join(_lines(model, claim, verdict.counterexample))

@@ -512,7 +512,7 @@ class InferredProof(Record, frozen=True):
     """The inferred proof of an `eventually` as `text`, or the `reason` why there is none."""
 
     name: str
-    status: Literal["proved", "refuted", "unknown"]
+    status: Literal["proved", "refuted", "unknown", "skipped"]
     text: str
     reason: str | None
 
@@ -522,7 +522,7 @@ class Inference(Document, frozen=True, kw_only=True, tag="infer"):
 
     If they are not `complete`, they suffice for the claims `proved`, `state` could not be excluded,
     and `attempt` is the verification with them. Otherwise `proofs` has a result for each
-    `eventually` without a written proof.
+    `eventually`.
     """
 
     complete: bool

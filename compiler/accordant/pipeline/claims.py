@@ -268,6 +268,7 @@ class _Verification:
         if has_claims(self.model):
             return findings
         message = f"{self.model.name} has no claims to check"
+        message += ", except on demand" * bool(self.model.on_demand)
         return (*findings, Finding("note", "nothing_claimed", self.model.name, message, None))
 
     def _is_reported(self, fact: FactResult) -> bool:

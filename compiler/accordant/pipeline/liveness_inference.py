@@ -31,7 +31,11 @@ def infer_proofs(
     options: VerifyOptions,
     progress: Callable[[str], None],
 ) -> Iterator[InferredProof]:
-    """Yield a result for each claim without a proof. The spec is safe with the `invariants`."""
+    """Yield a result for each claim. The spec is safe with the `invariants`."""
+    for name in (claim.name for claim in one.model.eventualities if claim.proof):
+        yield InferredProof(name, "skipped", "", "it has a written one, which `verify` checks")
+    for name, _ in one.model.on_demand:
+        yield InferredProof(name, "skipped", "", "it is `on demand`")
     claims = [claim for claim in one.model.eventualities if not claim.proof]
     for number, claim in enumerate(claims):
         progress(f"inferring a proof of {claim.name}")
@@ -85,19 +89,24 @@ class _Attempt:
                 continue
             if steps is not None:
                 text = "".join(f"{line}\n" for line in ("    proof:", *_wrapped(steps)))
-                if self._is_verified(proof := InferredProof(claim.name, "proved", text, None)):
+                proof = InferredProof(claim.name, "proved", text, None)
+                if not (reason := self._objection(proof)):
                     return proof
-                reason = "the prover did not confirm the steps that were found in a small instance"
+        reason += "; a proof cannot use `with fair`" * bool(claim.fair)
         return InferredProof(claim.name, "unknown", "", reason)
 
-    def _is_verified(self, proof: InferredProof) -> bool:
+    def _objection(self, proof: InferredProof) -> str:
+        """Return why a proof does not count, or nothing if it is verified."""
         try:
             model = self._model(with_proofs(self._one, [proof]))
-        except SpecError:
-            return False
+        except SpecError as error:
+            message = error.diagnostics[0].message
+            return f"steps were found, but do not compile at the end of the claim ({message})"
         options = replace(self._options, only=(proof.name,), instances=True)
         report = verify(model, replace(options, timeout=time_left() / 2))
-        return [result.status for result in report.eventualities] == ["proved"]
+        if [result.status for result in report.eventualities] == ["proved"]:
+            return ""
+        return "the prover did not confirm the steps that were found in a small instance"
 
 
 def _unsupported(model: Model, claim: Eventuality) -> str:

@@ -44,3 +44,20 @@ def test_the_simulator_checks_it_when_asked_and_replays_the_stall(tmp_path):
     assert accordant.simulate(module, replay=saved).exit_code == 1
     with pytest.raises(accordant.UsageError, match="leave out liveness"):
         accordant.simulate(module, on_demand=True, safety_only=True)
+
+
+def test_a_module_with_other_delays_than_its_spec_does_not_pass(tmp_path):
+    spec = written(tmp_path, HANDSHAKE)
+    accordant.build(spec, output=tmp_path, unproved=True)
+    module, options = tmp_path / "spec.py", {"seeds": 20, "jobs": 1}
+    assert accordant.simulate(module, on_demand=True, **options).exit_code == 0
+    spec.write_text(spec.read_text().replace("timer retry", "timer retry after 5 to 9"))
+    result = accordant.simulate(module, on_demand=True, **options)
+    assert result.exit_code == 3
+    assert "build it again" in result.text
+    assert accordant.simulate(module, **options).exit_code == 0
+
+
+def test_infer_says_that_it_skips_the_claim(tmp_path):
+    result = accordant.infer(written(tmp_path, HANDSHAKE), jobs=1)
+    assert "joins has no inferred proof: it is `on demand`" in result.text

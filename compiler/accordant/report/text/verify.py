@@ -262,13 +262,13 @@ def _executions(document: Verification) -> Iterator[str]:
 def _counterexample(document: Verification, group: list[Property | ModelChecked]) -> Iterator[str]:
     """Yield the execution that refutes some claims, and their further counterexamples."""
     first, names = group[0], " and ".join(one.name for one in group)
+    verb = "are" if group[1:] else "is"
     lasso = first.lasso if isinstance(first, ModelChecked) else None
     if lasso is not None:
-        yield f"\n{names} is violated by this fair execution ({first.searched}):"
+        yield f"\n{names} {verb} violated by this fair execution ({first.searched}):"
     elif first in document.possibilities:
         yield f"\nafter this execution {names} is unreachable ({first.searched}):"
     else:
-        verb = "are" if group[1:] else "is"
         yield f"\n{names} {verb} violated by this execution ({first.searched}):"
     assert first.execution is not None
     yield from execution_lines(first.execution, first.excluded_by, lasso.text if lasso else "")
