@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import chain, combinations, islice
 from random import Random
 from typing import Final, Literal, TypeAlias, assert_never
 
@@ -24,11 +25,17 @@ Selection: TypeAlias = Literal[
     "universal",
     "near universal",
     "own",  # of those, the task's own property and what is about one symbol
+    "one witness",
+    "few witnesses",
     "one of many witnesses",
     # For the direct encoding:
     "light",  # the task's own property, and those without any `exists`
+    "same messages",
     "random",  # the light ones and most of the others
 ]
+
+_SINGLES, _GROUPS = 8, 24
+"""How many choices of one hypothesis with a witness are tried, and how many of a few."""
 
 _MANY: Final = 12
 """From this number of properties with witnesses on, so many are tried one at a time."""
@@ -104,10 +111,23 @@ class Selector:
             case "own":
                 others = {h.digest for h in self._theory.properties if h.name != name}
                 yield tuple(h for h in universal if h.digest not in others or len(h.symbols) == 1)
+            case "one witness" | "few witnesses":
+                rest = [h for h in usable if h not in universal]
+                rest.sort(key=lambda h: -len(h.symbols & task.symbols))
+                sizes, most = (
+                    ((1,), _SINGLES) if selection == "one witness" else ((1, 2, 3), _GROUPS)
+                )
+                groups = chain.from_iterable(combinations(rest, size) for size in sizes)
+                yield from ((*universal, *some) for some in islice(groups, most))
             case "one of many witnesses":
                 yield from self._one_of_many(task, usable)
             case "light":
                 yield self.light(task, usable)
+            case "same messages":
+                assert task.question is not None
+                yield tuple(
+                    h for h in usable if is_close(h.source or h.formula, task.question.goal)
+                )
             case "random":
                 light = self.light(task, usable)
                 yield tuple(h for h in usable if h in light or random.random() < 0.75)
