@@ -86,11 +86,12 @@ def test_a_leader_that_knows_one_clock_of_three_submits_nothing_yet() -> None:
 def test_of_two_clocks_that_differ_the_slower_counts_if_no_other_is_heard(
     ahead: int, correction: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(clock, "PATIENCE", 0.05)
+    monkeypatch.setattr(clock, "PATIENCE", 3600.0)
 
     async def body(case: Case) -> None:
         await case.send("SET", "a", "1")
         assert not case.node.requests
+        monkeypatch.setattr(clock, "PATIENCE", 0.0)
         await case.until(lambda: case.node.requests)
         own = time.time() * 1000
         found = read_header(case.node.requests[0].command).time
