@@ -52,7 +52,8 @@ found = find_with_rivals(one.model, Options(seconds, seed, jobs), jobs - 1)
 end = sum(os.times()[:4])
 said = verdict(one, found) if check or not found.complete else "proved"
 texts = [d.text for d in found.invariants]
-json.dump([end - start, sum(os.times()[:4]) - end, said, texts], sys.stdout)
+work = getattr(found, "work", 0.0)
+json.dump([end - start, sum(os.times()[:4]) - end, said, texts, work], sys.stdout)
 """
 """One run, with the import paths that every commit has."""
 
@@ -65,6 +66,7 @@ class Run:
     check: float
     verdict: str
     invariants: Sequence[str]
+    work: float = 0.0
 
 
 class Tree:

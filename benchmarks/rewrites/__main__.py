@@ -39,7 +39,7 @@ CORPUS = (*sorted(ROOT.glob("tests/inference/*/*.accord")), RAFT)
 ORIGINAL = "original"
 SETS = "tuning", "held-out"
 _TOLERATED = 3
-"""How many times the original's processor time a rewritten spec may take."""
+"""How many times the original's work a rewritten spec may take."""
 
 
 @dataclass(frozen=True)
@@ -67,6 +67,12 @@ class Result:
     limit: float
     seconds: float
     verdict: str
+    work: float = 0.0
+
+    @property
+    def cost(self) -> float:
+        """The work, which is the same on any machine; the CPU time if a tree does not count it."""
+        return max(0.01, self.work or self.seconds)
 
 
 def name_of(path: Path) -> str:
@@ -116,7 +122,7 @@ def _run(chosen: Sequence[Case], options: argparse.Namespace, folder: Path) -> I
             if (result := known.get(key)) is None:
                 tree = tree or Tree(options.tree.resolve(), folder)
                 run = tree.run(case.source, options.time, seed, options.jobs)
-                result = Result(*key, round(run.seconds, 2), run.verdict)
+                result = Result(*key, round(run.seconds, 2), run.verdict, round(run.work, 2))
                 with file.open("a") as results:
                     print(json.dumps(asdict(result)), file=results)
             said = f"{result.verdict}, {result.seconds:.1f} s"
@@ -132,7 +138,7 @@ def summary(results: Sequence[Result]) -> Iterator[str]:
         proved = [run for run in runs if run.verdict == "proved"]
         pairs = [(run, originals[run.spec, run.seed]) for run in runs]
         pairs = [(run, old) for run, old in pairs if old.verdict == "proved"]
-        ratios = [max(0.01, r.seconds) / max(0.01, old.seconds) for r, old in pairs if r in proved]
+        ratios = [r.cost / old.cost for r, old in pairs if r in proved]
         timely = sum(ratio <= _TOLERATED for ratio in ratios)
         cells = [title, len(runs), *(f"{n} ({n / len(runs):.0%})" for n in (len(proved), timely))]
         cells += [len(pairs) - len(ratios), f"{geometric_mean(ratios):.2f}" if ratios else ""]
@@ -142,7 +148,7 @@ def summary(results: Sequence[Result]) -> Iterator[str]:
         own = [result for result in results if set_of(result.spec) == title]
         if own:
             yield ""
-            yield f"| {title} set | runs | proved | within {_TOLERATED} times | lost | time ratio |"
+            yield f"| {title} set | runs | proved | within {_TOLERATED} times | lost | work ratio |"
             yield "| --- " * 6 + "|"
             for rewrite in (ORIGINAL, *REWRITES):
                 if runs := [result for result in own if result.rewrite == rewrite]:
@@ -150,7 +156,7 @@ def summary(results: Sequence[Result]) -> Iterator[str]:
             if runs := [result for result in own if result.rewrite != ORIGINAL]:
                 yield row("all rewrites", runs)
     yield ""
-    yield "Lost: not proved, although the original is. Time ratio: CPU time to the original's,"
+    yield "Lost: not proved, although the original is. Work ratio: the work to the original's,"
     yield "as a geometric mean over the runs in which both are proved."
 
 
