@@ -61,7 +61,7 @@ def test_paxos() -> None:
         "option Value",
     ]
     assert [p.name for p in paxos.facts] == ["majorities_meet"]
-    assert {p.kind for p in paxos.properties} <= {"safety", "invariant"}
+    assert {p.kind for p in paxos.properties} == {"safety", "invariant", "eventually"}
     assert paxos.properties[0].name == "agreement"
 
 

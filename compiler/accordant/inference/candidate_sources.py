@@ -162,8 +162,9 @@ class ListLog(Source):
 
     def inductive(self) -> Collection[Claim] | None:
         """See `Source`."""
-        proof = self._proof
-        return proof and [p for p in self.model.properties if p.name in proof.proved]
+        if (proof := self._proof) is None:
+            return None
+        return [p for p in self.model.properties if p.name in proof.proved]
 
     def proof(self) -> tuple[Declaration, ...]:
         """See `Source`."""

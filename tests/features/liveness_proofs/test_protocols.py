@@ -61,7 +61,10 @@ def test_a_certificate_covers_the_proof(tmp_path):
 
     del data["eventualities"]
     file.write_text(json.dumps(data))
-    assert accordant.check_proof(file, spec=spec, jobs=1).data["uncovered"] == ["eventually ended"]
+    assert accordant.check_proof(file, spec=spec, jobs=1).data["uncovered"] == [
+        "eventually decides",
+        "eventually ended",
+    ]
 
     file.write_text(json.dumps({**data, "eventualities": {"other": evidence}}))
     with pytest.raises(accordant.UsageError, match="no `eventually other`"):
@@ -74,7 +77,7 @@ def test_a_failed_proof_leaves_the_finite_verdict_and_shows_a_state(tmp_path):
     assert (result.exit_code, result.claim("ended").status) == (3, "holds")
     assert "the proof of ended fails" in result.text
     assert "<error" in result.junit()
-    proof = result.data["eventualities"][0]["proof"]
+    (proof,) = (one["proof"] for one in result.data["eventualities"] if one["name"] == "ended")
     assert proof["failure"].startswith("`never` in line")
     assert "pending Do" in proof["counterexample"]
     assert "ignored" in proof["counterexample"]

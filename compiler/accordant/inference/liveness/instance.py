@@ -100,7 +100,7 @@ class Instance:
         self.add([[-x] for s in self.served.values() for x in before.relations[s].values()])
         self._moves = {False: self._ground(fairness.steps, ()), True: self._ground(fairness.tail)}
         self.in_tail, self._guards = self.gates.variable(), dict[Literal, Literal]()
-        tables = {**before.relations, **before.functions}
+        tables: dict[Symbol, Iterable[PlaceRow]] = {**before.relations, **before.functions}
         self._places = [self.cells(symbol, row) for symbol in mutable for row in tables[symbol]]
         self.stored = {*self.inputs}.difference(
             *(before.relations[symbol].values() for symbol in mutable if symbol.is_history)

@@ -89,7 +89,8 @@ class Search:
         fair = [symbol for symbol in fairness.symbols if not fairness.why_unfair(symbol)]
         rows = {s: [_constant(f"{v.name} of {s}", v.sort) for v in row_of(s)] for s in fair}
         added = (s for c in (*constants, *chain(*rows.values())) for s in symbols_of(c))
-        known = [one.formula for one in (*model.axioms, *facts, *model.properties)]
+        known = [axiom.formula for axiom in (*model.axioms, *facts)]
+        known += (one.formula for one in model.properties)
         scope = Scope(tuple(bounds.sizes.by_name(model).items()), (), free_quorums=True)
         whole = replace(model, symbols=(*model.symbols, *added))
         self._instance = Instance(whole, fairness, known, scope, seed)

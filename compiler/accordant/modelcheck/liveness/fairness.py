@@ -383,7 +383,9 @@ def with_timers(model: Model) -> Iterator[Action]:
         for timer in timers:
             formals = _formals(timer.armed.arguments)
             row = (node, *(Var(f"field {n}", f.sort) for n, f in enumerate(formals[1:])))
-            columns, widths = iter(row[1:]), (len(leaves(shape)) for shape in timer.fields)
+            # The timers that stand for expiries have columns, but no shapes.
+            columns = iter(row[1:])
+            widths = [len(leaves(shape)) for shape in timer.fields] or [1] * len(row[1:])
             fields = tuple(FieldParameters(tuple(islice(columns, width))) for width in widths)
             same = conjunction(equal(f, v) for f, v in zip(formals, row, strict=True))
             gone = conjunction((Apply(timer.armed, formals), negation(same)))
