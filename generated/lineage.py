@@ -43,7 +43,7 @@ SPEC: Final = "../specs/lineage.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "6aaa217224e640b957fa978f0c510d30bcde9c2e8a0f01534eac7f8bb790363a"
 # Identifies the same spec in the data, traces and handshakes of older modules.
-LEGACY_SHA256: Final = "10cfed4885d2ac16d9223cf8b5ae084b41eaa134508bdb90497470716d7edbab"
+LEGACY_SHA256: Final = "7f44c5895e24bc7931d169e021cdc7ee61805af70ae1928ff3ff802ce77de241"
 PROVED: Final = True
 
 NodeId: TypeAlias = str
