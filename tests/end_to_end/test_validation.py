@@ -27,7 +27,7 @@ def checks_of(text):
         pytest.param(2_000_015, 40, marks=pytest.mark.ci),
     ],
 )
-@pytest.mark.slow_cases("2000015-40")
+@pytest.mark.slow_cases("2000015-40", "2000010-5", "1005-60")
 def test_random_specs_validate(first, count):
     statuses = []
     for seed, text in islice(specs(first), count):

@@ -47,13 +47,23 @@ def test_an_observed_remove_set_with_version_vectors_is_proved():
 @pytest.mark.parametrize(
     "name", sorted({path.stem for path in FOLDER.glob("*.accord")} - {"or_set_vectors"})
 )
-@pytest.mark.slow_cases("or_set_causal", "lww_*", "dotted_set", "causal_length")
+@pytest.mark.slow_cases(
+    "or_set_causal",
+    "lww_*",
+    "dotted_set",
+    "causal_length",
+    "cart",
+    "mv_register",
+    "or_set_ops",
+    "playlist",
+)
 def test_a_crdt_is_proved_from_safety_alone(name):
     assert_proved(compiled(name))
 
 
 @pytest.mark.ci
 @pytest.mark.parametrize("name", ["vector_clocks", "linearizable_register"])
+@pytest.mark.slow_cases("vector_clocks")
 def test_a_bundled_spec_is_proved_from_safety_alone(name):
     assert_proved(bare(ROOT / f"specs/{name}.accord"))
 

@@ -53,7 +53,19 @@ def bodies(found):
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.ci] * (name in SLOW)) for name in PATHS]
 )
-@pytest.mark.slow_cases("epochs", "retries", "shelves", "pods", "clocks")
+@pytest.mark.slow_cases(
+    "epochs",
+    "retries",
+    "shelves",
+    "pods",
+    "clocks",
+    "acknowledged",
+    "leases",
+    "operations",
+    "partitions",
+    "queue",
+    "snapshots",
+)
 def test_it_is_proved_from_safety_alone(name):
     one = compiled(PATHS[name].read_text())
     found = infer(one.model)
@@ -240,6 +252,7 @@ def round_trip(text, count=30):
 
 @pytest.mark.default_cases("clocks")
 @pytest.mark.parametrize("name", ["clocks", "entries", "locks", "operations", "shelves"])
+@pytest.mark.slow_cases("entries", "operations")
 def test_printed_invariants_compile_and_mean_the_same(name):
     assert round_trip(PATHS[name].read_text()) == {True, False}
 

@@ -56,7 +56,7 @@ def statuses(one, found, only=()):
 
 @pytest.mark.ci
 @pytest.mark.parametrize("name", NAMES)
-@pytest.mark.slow_cases("pn_counter", "auction")
+@pytest.mark.slow_cases("pn_counter", "auction", "bank", "quota", "semaphore", "stock", "transfers")
 def test_it_is_proved_from_safety_alone(name):
     one = compiled(text_of(name))
     found = infer(one.model)
@@ -65,7 +65,7 @@ def test_it_is_proved_from_safety_alone(name):
     assert statuses(one, found) == {"proved"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_integer_beside_paxos_does_not_keep_it_from_being_proved():
     text = (ROOT / "specs/paxos.accord").read_text()
     text = re.sub(r"(?m)^(invariant|fact|scenario) .*\n(?:(?: .*)?\n)*", "", text)
@@ -250,6 +250,7 @@ def test_round_trip_with_integers_in_every_position():
 
 @pytest.mark.default_cases("1")
 @pytest.mark.parametrize("seed", [0, 1, 13, 100_006, 200_008])
+@pytest.mark.slow_cases("0", "13")
 def test_round_trip_of_random_specs(seed):
     assert round_trip(next(specs(WITH_INTEGERS + seed))[1], 20)
 

@@ -109,9 +109,10 @@ def test_the_written_invariants_are_proved(name):
 @pytest.mark.parametrize(
     "name",
     [
-        *(pytest.param(n, marks=pytest.mark.ci) for n in ("read_index", "textbook_raft")),
+        pytest.param("textbook_raft", marks=pytest.mark.ci),
         *(pytest.param(n, marks=pytest.mark.slow) for n in ("plain_raft", "pre_vote", "step_down")),
-        *(pytest.param(n, marks=pytest.mark.slow) for n in ("terms", "high_watermark")),
+        *(pytest.param(n, marks=pytest.mark.slow) for n in ("read_index", "terms")),
+        pytest.param("high_watermark", marks=pytest.mark.slow),
     ],
 )
 def test_it_is_proved_from_safety_alone(name):

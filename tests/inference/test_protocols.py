@@ -26,7 +26,16 @@ FILES = [path.stem for path in sorted((ROOT / "tests/inference/protocols").glob(
     "name",
     [name if name in QUICK else pytest.param(name, marks=pytest.mark.ci) for name in FILES],
 )
-@pytest.mark.slow_cases("suzuki_kasami", "german")
+@pytest.mark.slow_cases(
+    "suzuki_kasami",
+    "german",
+    "last_write_wins",
+    "register",
+    "ring_token",
+    "sharded_retransmit",
+    "state_transfer",
+    "versions",
+)
 def test_it_is_proved_from_safety_alone(name: str) -> None:
     one = compile_spec(f"tests/inference/protocols/{name}.accord")
     found = infer(one.model)

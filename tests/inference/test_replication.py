@@ -67,7 +67,7 @@ def test_a_list_without_quorums_is_no_replicated_log():
     ],
     ids=lambda path: path.stem,
 )
-@pytest.mark.slow_cases("viewstamped_replication")
+@pytest.mark.slow_cases("viewstamped_replication", "raft_one_entry")
 def test_logs_are_proved_from_safety_alone(path):
     one = bare(path)
     assert "ghost" not in one.source.text
@@ -83,7 +83,7 @@ def test_logs_are_proved_from_safety_alone(path):
         assert {result.status for result in verify(model, CHECK).properties} == {"proved"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_inferred_proof_does_not_hold_of_a_broken_protocol():
     found = infer(bare(WHOLE_LOGS).model)
     broken = bare(WHOLE_LOGS, " and log[length - 1].term = term", "")

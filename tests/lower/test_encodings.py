@@ -120,6 +120,7 @@ def test_a_shared_subterm_is_relevant_only_to_what_uses_it():
 @pytest.mark.parametrize(
     ("kind", "right", "wrong"), [("max", "c7 > x", "c7 < x"), ("options", "if f0", "if f1")]
 )
+@pytest.mark.slow_cases("options-if f0-if f1")
 def test_large_specs_are_proved_and_their_bugs_found(kind, right, wrong):
     text = spec(kind, 12)
     assert verify(model_of(text)).status == "proved"

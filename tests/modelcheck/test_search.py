@@ -58,6 +58,7 @@ def test_wrong_twins_are_caught(name: str, violated: str, steps: int) -> None:
 
 @pytest.mark.ci
 @pytest.mark.parametrize("name", ["paxos", "two_phase_commit"])
+@pytest.mark.slow_cases("paxos")
 def test_proved_specs_have_no_violation(name: str) -> None:
     found = Search(model_of_file(f"{name}.accord"), SearchOptions(12, layers=7)).find_violation(
         None

@@ -46,6 +46,7 @@ def sizes_of(text: str) -> dict[str, int]:
 @pytest.mark.default_cases("False-two_phase_commit", "True-paxos", "True-two_phase_commit")
 @pytest.mark.parametrize("name", [path.stem for path in SPECS])
 @pytest.mark.parametrize("rivals", [True, False])
+@pytest.mark.slow_cases("True-raft")
 def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> None:
     model = model_of(name)
     start = instance(model)
@@ -77,6 +78,9 @@ def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> Non
 
 @pytest.mark.default_cases("paxos---337")
 @pytest.mark.parametrize(("name", "sizes", "states"), [row[:3] for row in ROWS])
+@pytest.mark.slow_cases(
+    "multi_paxos---168200", "paxos-Acceptor*", "raft-Server*", "shard_transfer---3415104"
+)
 def test_instances_have_so_many_states(name: str, sizes: str, states: str) -> None:
     model = model_of(name)
     start = instance(model, sizes_of(sizes))

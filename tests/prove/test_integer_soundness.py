@@ -143,6 +143,7 @@ def check(seed: int) -> tuple[int, int]:
 
 @pytest.mark.ci
 @pytest.mark.parametrize("first", range(0, examples(6), 3))
+@pytest.mark.slow_cases("0")
 def test_what_is_proved_is_not_violated(first: int) -> None:
     obligations, properties = map(sum, zip(*map(check, range(first, first + 3)), strict=True))
     assert obligations > 10

@@ -177,6 +177,7 @@ possible alike: forall a, b: Lamp: a.lit = b.lit and a.lit != {}
 
 @pytest.mark.ci
 @pytest.mark.parametrize("colour", ["opaque Colour", "enum Colour: Red", "ordered Colour"])
+@pytest.mark.slow_cases("opaque Colour", "ordered Colour")
 def test_what_is_possible_with_all_sets(colour: str) -> None:
     model = model_of(LAMPS.replace("COLOUR", colour))
     verdict = decide(model, model.possibilities[0], 120.0).verdict
