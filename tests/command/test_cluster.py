@@ -316,7 +316,7 @@ def test_what_cannot_be_tortured(
     assert not [*tmp_path.glob("accordant-torture-*")], "nothing is left of what did not begin"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_torture_tells_what_came_of_it(tmp_path: Path) -> None:
     raft = ROOT / "generated" / "raft.py"
     data = tmp_path / "data"

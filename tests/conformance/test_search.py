@@ -224,7 +224,7 @@ def simulated(path: Path, folder: Path, count: int, seed: int):
 
 
 @pytest.mark.parametrize("path", BUNDLED)
-@pytest.mark.slow_cases("logless_reconfiguration", "multi_paxos")
+@pytest.mark.slow_cases("[!cpt]*")
 def test_a_simulated_run_is_explained(path: Path, tmp_path: Path) -> None:
     events, options = simulated(path, tmp_path, 100, 1)
     for log in (events, only(events, "request", "receive", "send", "restart")):
@@ -234,7 +234,7 @@ def test_a_simulated_run_is_explained(path: Path, tmp_path: Path) -> None:
 
 @pytest.mark.ci
 @pytest.mark.parametrize("path", SPECS, ids=lambda path: path.stem)
-@pytest.mark.slow_cases("logless_reconfiguration")
+@pytest.mark.slow_cases("[!cpt]*")
 def test_no_part_of_a_simulated_run_is_rejected(path: Path, tmp_path: Path) -> None:
     for seed in (1, 2, 3, 4):
         events, options = simulated(path, tmp_path, 40, seed)

@@ -39,7 +39,7 @@ def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_ruff_formats_nothing_anew(directory: Path) -> None:
     run(TOOLS / "ruff", "format", "--diff", "--config", ROOT / "pyproject.toml", directory)
 

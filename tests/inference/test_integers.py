@@ -243,7 +243,7 @@ def test_printed_invariants_compile_and_mean_the_same(name):
     assert round_trip(text_of(name)) == {True, False}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_round_trip_with_integers_in_every_position():
     assert round_trip((ROOT / "tests/emit/specs/integers.accord").read_text()) == {True, False}
 

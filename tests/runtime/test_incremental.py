@@ -67,6 +67,7 @@ def test_flawed_specs(case):
 
 @pytest.mark.ci
 @pytest.mark.parametrize("case", cases.CASES, ids=lambda case: case.name)
+@pytest.mark.slow_cases("[!cpt]*")
 def test_all_flawed_specs(case):
     flawed(case, range(10, 16))
 

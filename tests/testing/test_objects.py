@@ -222,7 +222,7 @@ SIZES = {"flexible_paxos": 2}
 @pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
 @pytest.mark.parametrize("name", sorted(p.stem for p in (ROOT / "generated").glob("[a-z]*.py")))
-@pytest.mark.slow_cases("raft")
+@pytest.mark.slow_cases("[!cpt]*")
 def test_generated_code_behind_the_interface_passes(name, monkeypatch):
     monkeypatch.setattr(directed, "_CANDIDATES", 2)
     module = accordant.load(name)
