@@ -39,8 +39,8 @@ MOST_ERRORS = 20
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command; return its exit code."""
     # Python has no stream where the caller has closed one; these stay open to the end.
-    sys.stdout = sys.stdout or open(os.devnull, "w")  # noqa: SIM115
-    sys.stderr = sys.stderr or open(os.devnull, "w")  # noqa: SIM115
+    sys.stdout = sys.stdout or open(os.devnull, "w")  # noqa: SIM115  open until exit
+    sys.stderr = sys.stderr or open(os.devnull, "w")  # noqa: SIM115  open until exit
     try:
         # With arguments we run inside another program, whose process is not ours to end.
         with rare_collections(), last_resort(_give_up if arguments is None else None):

@@ -77,7 +77,7 @@ class Touched(dict[Any, Any]):
         super().update(*entries, **named)
 
     # `dict` has one type of this for a mapping and one for pairs; here one does for both.
-    def __ior__(self, entries: Any) -> Touched:  # type: ignore[misc]
+    def __ior__(self, entries: Any) -> Touched:  # type: ignore[misc]  # unlike inherited `|`
         self.touched = None
         return super().__ior__(entries)
 

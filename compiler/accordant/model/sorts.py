@@ -189,7 +189,7 @@ for _kind, _class in _CLASSES.items():
 
 
 # Named like a class, since released programs call it as one.
-def SortDeclaration(sort: Sort, kind: str, *values: Any, **named: Any) -> DeclaredSort:  # noqa: N802
+def SortDeclaration(sort: Sort, kind: str, *values: Any, **named: Any) -> DeclaredSort:  # noqa: N802  called like a class
     """Declare a sort by the name of its kind. Raises `TypeError` if the data do not fit it."""
     given = dict(zip(_ABSENT, values, strict=False)) | named
     found: DeclaredSort = _CLASSES[kind](

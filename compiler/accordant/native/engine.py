@@ -103,7 +103,7 @@ class Engine:
         self._words = program.layout.words
         self._library = _typed(load(program.files, self.limits.quick))
         # Open as long as the engine is: `_finish` closes it.
-        self._file = tempfile.TemporaryFile(prefix="accordant-states-")  # noqa: SIM115
+        self._file = tempfile.TemporaryFile(prefix="accordant-states-")  # noqa: SIM115  outlives this call
         memory = self.limits.memory
         begun = self._library.begin(
             _power(memory // 2),
