@@ -35,7 +35,8 @@ BUGS = {
     ),
     "a prepared transaction is aborted on a timeout": (
         "timeout: () => participant.poll(),",
-        "timeout: () => participant.log.undecided().forEach((id) => participant.abort(id)),",
+        "timeout() { participant.log.undecided().forEach((id) => participant.abort(id));\n"
+        "participant.poll(); },",
         "unexpected `output Finished",
     ),
     "a duplicate prepare gets yes after a vote of no": (
