@@ -27,6 +27,7 @@ from accordant.model.term import (
     TRUE,
     Apply,
     Equal,
+    Quantified,
     Sort,
     Symbol,
     Term,
@@ -78,7 +79,7 @@ class Search:
     def __init__(
         self, model: Model, claim: Eventuality, facts: Sequence[Axiom], bounds: Bounds, seed: int
     ) -> None:
-        self._model, self._claim = model, claim
+        self._model, self._claim, self._axioms = model, claim, facts
         own: dict[Var, Term] = {v: _constant(f"the {v.name}", v.sort) for v in claim.variables}
         names = [name for name, columns in claim.names for _ in range(columns)]
         constants = dict(zip(own.values(), names, strict=True))
@@ -102,20 +103,42 @@ class Search:
 
     def _maxima(self, taken: set[str]) -> Iterator[tuple[Apply, Term]]:
         """Yield a constant for each ordered type, and that no node's value is above it."""
-        roles = dict(self._model.role_sorts())
         names = (name for n in count(1) if (name := f"top{n if n > 1 else ''}") not in taken)
-        for sort, less in self._model.orders.items() if self._fairness.quiet_start != TRUE else ():
-            top, parts = _constant(next(names), sort), list[Term]()
-            for s in self._model.symbols:
-                if (s.kind, s.result, [a in roles for a in s.arguments]) == (
-                    "variable",
-                    sort,
-                    [True],
-                ):
-                    above = Apply(less, (top, Apply(s, row_of(s))))
-                    parts.append(forall(row_of(s), negation(above)))
-            if parts:
-                yield top, conjunction(parts)
+        ordered = self._ordered_variables()
+        for sort in dict.fromkeys(symbol.result for symbol in ordered):
+            top = _constant(next(names), sort)
+            yield top, conjunction(self._at_most(s, top) for s in ordered if s.result == sort)
+
+    def _ordered_variables(self) -> list[Symbol]:
+        """Return the variables of nodes whose greatest value matters: only on a stable network."""
+        roles, stable = dict(self._model.role_sorts()), self._fairness.quiet_start != TRUE
+        return [
+            s
+            for s in self._model.symbols
+            if stable and s.kind == "variable" and s.result in self._model.orders
+            if [a in roles for a in s.arguments] == [True]
+        ]
+
+    def _at_most(self, symbol: Symbol, bound: Term) -> Term:
+        above = Apply(self._model.orders[symbol.result], (bound, Apply(symbol, row_of(symbol))))
+        return forall(row_of(symbol), negation(above))
+
+    def _witnesses(self, used: frozenset[Symbol]) -> Iterator[tuple[Sequence[Var], Term]]:
+        """Yield what the conclusion may need by name: quorums that exist, and the greatest nodes.
+
+        In an instance these are at hand. The prover is slow to find the former, and knows of the
+        latter only through `choose`.
+        """
+        fresh = forms.numbered("witness ")
+        members = used & {quorum.member for quorum in self._model.quorums}
+        for formula in (forms.rename(axiom.formula, fresh, {}) for axiom in self._axioms):
+            match formula:
+                case Quantified(kind="exists") if members & symbols_of(formula):
+                    yield formula.variables, formula.body
+        for symbol in self._ordered_variables():
+            if symbol in used and symbol.arguments[0] not in self._model.singles:
+                node = fresh(row_of(symbol)[0])
+                yield (node,), self._at_most(symbol, Apply(symbol, (node,)))
 
     def _frames(self, sorts: Sequence[Sort], size: int) -> Iterator[list[Var]]:
         roles = dict(self._model.role_sorts())
@@ -181,6 +204,9 @@ class Search:
                 lines.append((ALWAYS, text(f"choose {top.symbol}: {top.sort} where", (), formula)))
         shown = (fact for fact in found if fact is not premise or len(waiting) > 1)
         lines += ((fact.rank, text(fact.kind, fact.variables, fact.formula)) for fact in shown)
+        if witnesses := [one for one in self._witnesses(used) if self._atoms.can_say(one[1])]:
+            rows, parts = zip(*witnesses, strict=True)
+            lines.append((facts.rank + 1, text("choose", [*chain(*rows)], conjunction(parts))))
         return [line for _, line in sorted(lines, key=lambda line: line[0])]
 
     def _advance(self, state: Values) -> bool:
