@@ -640,8 +640,11 @@ class _Verification:
         quorums = all(isinstance(f.verdict, FactProved) for f in self.facts if f.kind != "fact")
         if not (safe and quorums):
             return LivenessProof(reason="it needs the other claims to be proved first")
-        deadline = Deadline(min(self.options.search_seconds, self.left))
-        return prove(self.model, claim, self.axioms, self._solve, deadline)
+
+        def limit() -> Deadline:
+            return Deadline(min(self.options.search_seconds, self.left))
+
+        return prove(self.model, claim, self.axioms, self._solve, limit)
 
     @cached_property
     def _led_to(self) -> dict[str, Reachable]:

@@ -35,9 +35,12 @@ def prove(
     claim: Eventuality,
     facts: Sequence[Axiom],
     solve: Callable[[Obligations, Effort], list[Answer]],
-    deadline: Deadline,
+    limit: Callable[[], Deadline],
 ) -> LivenessProof:
-    """Check the proof of a claim. All properties and assertions of the model must be proved."""
+    """Check the proof of a claim. All properties and assertions of the model must be proved.
+
+    `limit` gives each search its own deadline, so that a slow proof does not use up their time.
+    """
     problem = reduced(model, claim)
     own = {p.name for p in problem.properties[len(model.properties) :]}
     own |= {one.name for action in problem.actions for one in action.assertions}
@@ -47,7 +50,7 @@ def prove(
     results = []
     for answer in answers:
         if not isinstance(answer.outcome, Proved):
-            found = _counterexample(problem, facts, answer.obligation, deadline)
+            found = _counterexample(problem, facts, answer.obligation, limit())
             if found is None:
                 (answer,) = solve(dataclasses.replace(work, tasks=(answer.task,)), "long")
             if not isinstance(answer.outcome, Proved):
@@ -57,6 +60,7 @@ def prove(
                 return LivenessProof(failed=ObligationResult(answer.obligation, verdict, 0.0))
         result = ObligationResult(answer.obligation, answer.outcome, answer.seconds)
         results.append(replace(result, uses=answer.depends_on))
+    deadline = limit()
     if not all(_occurs(model, claim, case, deadline) for case in _cases(claim)):
         late = " in time" * (deadline.remaining <= 0)
         return LivenessProof(reason=f"no execution was found{late} in which the goal is still due")

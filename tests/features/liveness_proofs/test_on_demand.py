@@ -1,7 +1,10 @@
 """A claim `on demand` is checked when it is asked for, and otherwise reported as left out."""
 
+import time
+
 import accordant
 import pytest
+from accordant.pipeline import liveness_proof
 
 from .test_rule import FALSE, HANDSHAKE
 
@@ -28,6 +31,28 @@ def test_its_proof_is_checked(tmp_path):
     spec = written(tmp_path, HANDSHAKE, "on  demand when stable")
     result = accordant.verify(spec, only="joins", check=True, jobs=1)
     assert (result.status, result.claim("joins").status) == ("proved", "proved")
+
+
+def test_a_slow_proof_leaves_time_to_show_that_it_is_not_vacuous(tmp_path, monkeypatch):
+    clock, reduced, occurs, left = (
+        time.monotonic,
+        liveness_proof.reduced,
+        liveness_proof._occurs,
+        [],
+    )
+
+    def slowly(*arguments):
+        monkeypatch.setattr(time, "monotonic", lambda: clock() + 100)
+        return reduced(*arguments)
+
+    monkeypatch.setattr(liveness_proof, "reduced", slowly)
+    monkeypatch.setattr(
+        liveness_proof, "_occurs", lambda *a: left.append(a[-1].remaining) or occurs(*a)
+    )
+    spec = written(tmp_path, HANDSHAKE)
+    result = accordant.verify(spec, only="joins", search=60, timeout=900, jobs=1)
+    assert result.claim("joins").status == "proved"
+    assert left[0] > 0
 
 
 def test_a_certificate_does_not_cover_it(tmp_path):
