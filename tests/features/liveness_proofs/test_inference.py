@@ -7,6 +7,7 @@ import re
 import accordant
 import pytest
 
+from .test_protocols import BROADCAST, ELECTION
 from .test_rule import FALSE, HANDSHAKE
 
 
@@ -22,6 +23,15 @@ def test_a_written_proof_is_verified_and_checked(tmp_path):
     assert result.proofs["joins"] in spec.read_text()
     checked = accordant.verify(spec, check=True, jobs=1)
     assert (checked.status, checked.claim("joins").status) == ("proved", "proved")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("text", "name"), [(BROADCAST, "delivers"), (ELECTION, "elects")], ids=["quorums", "maximum"]
+)
+def test_the_conclusion_gets_its_witnesses(tmp_path, text, name):
+    spec = bare(tmp_path, re.sub(r"\n+(?=        )", "\n", text))
+    assert name in accordant.infer(spec, jobs=1, timeout=900).proofs
 
 
 @pytest.mark.ci

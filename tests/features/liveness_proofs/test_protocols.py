@@ -13,6 +13,7 @@ SPECS = HERE.parents[2] / "specs"
 COMMIT = (SPECS / "two_phase_commit.accord").read_text()
 ELECTION = (SPECS / "raft_election.accord").read_text()
 PAXOS = (SPECS / "paxos.accord").read_text().replace("stable on demand", "stable")
+MULTI_PAXOS = (SPECS / "multi_paxos.accord").read_text()
 BROADCAST = (HERE / "broadcast.accord").read_text()
 TICKETS = (HERE / "ticket_lock.accord").read_text()
 
@@ -40,6 +41,15 @@ def _claims(text):
 )
 def test_it_is_proved_and_checked(tmp_path, text, name):
     result = accordant.verify(written(tmp_path, text), check=True, jobs=1, timeout=900)
+    assert (result.status, result.claim(name).status) == ("proved", "proved")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("spec", "name"), [("multi_paxos", "decides_despite_loss"), ("raft", "commits_despite_loss")]
+)
+def test_a_replicated_log_makes_progress(spec, name):
+    result = accordant.verify(spec, only=name, jobs=1, timeout=1800)
     assert (result.status, result.claim(name).status) == ("proved", "proved")
 
 
@@ -108,6 +118,12 @@ MUTANTS = {
     "no next turn": (TICKETS, "served", "send Turn(serving) to client", "pass"),
     "volatile echoes": (BROADCAST, "delivers", "durable echoes", "echoes"),
     "one retry": (PAXOS, "decides", "to Acceptor\n        arm retry", "to Acceptor"),
+    "one resend of proposals": (
+        MULTI_PAXOS,
+        "decides_despite_loss",
+        "to Acceptor\n            arm retry",
+        "to Acceptor",
+    ),
 }
 
 
