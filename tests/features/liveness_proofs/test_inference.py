@@ -31,7 +31,7 @@ def test_a_written_proof_is_verified_and_checked(tmp_path):
 )
 def test_the_conclusion_gets_its_witnesses(tmp_path, text, name):
     spec = bare(tmp_path, re.sub(r"\n+(?=        )", "\n", text))
-    assert name in accordant.infer(spec, jobs=1, timeout=900).proofs
+    assert name in accordant.infer(spec, jobs=1, time=900).proofs
 
 
 @pytest.mark.ci
