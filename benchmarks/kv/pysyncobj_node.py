@@ -22,6 +22,7 @@ class _Server:
         self.values = values
         self.connections: dict[int, socket.socket] = {}
         self.replies: dict[int, bytes] = {}
+        self.failed: list[tuple[int, str, str]] = []
         self.asked = False
         """Whether anything has come since the last `flush`."""
         self.listener = socket.create_server(("127.0.0.1", port), backlog=100)
@@ -46,19 +47,26 @@ class _Server:
             self.asked = True
             words = data.split(b"\r\n")
             for at in range(0, len(words) - 1, 7):
-                key, value = words[at + 4].decode(), words[at + 6].decode()
-                self.values.set(
-                    key,
-                    value,
-                    callback=lambda _, error: self.reply(
-                        number, b"-ERR %d\r\n" % error if error else b"+OK\r\n"
-                    ),
-                )
+                self.write(number, words[at + 4].decode(), words[at + 6].decode())
+
+    def write(self, number: int, key: str, value: str) -> None:
+        """Write, and write again if that fails: an election discards uncommitted writes."""
+
+        def done(_: object, error: int) -> None:
+            if error:
+                self.failed.append((number, key, value))
+            else:
+                self.reply(number, b"+OK\r\n")
+
+        self.values.set(key, value, callback=done)
 
     def reply(self, number: int, text: bytes) -> None:
         self.replies[number] = self.replies.get(number, b"") + text
 
     def flush(self) -> None:
+        failed, self.failed = self.failed, []
+        for write in failed:
+            self.write(*write)
         self.asked = False
         replies, self.replies = self.replies, {}
         for number, text in replies.items():
