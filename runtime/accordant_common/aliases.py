@@ -33,7 +33,7 @@ _MOVES = {
     ("accordant.infer", "accordant.inference.printing"): (
         "phrase=formulas plainly=implications meaning=grouping titles=names declare spec_names"
     ),
-    ("accordant.inference.numeric", "accordant.prove"): "queries",
+    ("accordant.inference.numeric", "accordant.prove"): "queries=session",
     ("accordant.explore", "accordant.modelcheck"): (
         "scope replay instance starts=initial_states assumed constants relevant=cone_of_influence "
         "headroom by_hand=interactive walks=random_walks elsewhere=trace_transfer search "
@@ -53,7 +53,9 @@ _MOVES = {
     ("accordant.finite", "accordant.finite"): (
         "speech=active_domain rivals=priority endless=unbounded"
     ),
-    ("accordant.prove", "accordant.prove"): "frugal=blocking hollow=vacuity chase=instantiation",
+    ("accordant.prove", "accordant.prove"): (
+        "frugal=blocking hollow=vacuity chase=instantiation queries=session"
+    ),
     ("accordant.syntax", "accordant.syntax"): "mend=recovery",
     ("accordant", "accordant"): "check=typecheck translation=validation",
     ("accordant.editor", "accordant.editor"): "glance=incremental",

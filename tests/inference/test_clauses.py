@@ -6,12 +6,13 @@ import pytest
 from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.inference.clauses.refinement import refinement_of
+from accordant.inference.clauses.refinement import Refinement
+from accordant.inference.clauses.separation import Separation
 from accordant.inference.clauses.units import Units
 from accordant.inference.numeric.templates import Templates
-from accordant.inference.numeric.walks import Walks
 from accordant.inference.printing.declare import declarations
 from accordant.inference.sampling import sizes
+from accordant.inference.sampling.walks import Walks
 from accordant.model.sorts import SetSort
 from accordant.pipeline.claims import verify
 from accordant.pipeline.lemmas import extended
@@ -112,7 +113,10 @@ def test_random_executions_of_a_spec_with_quorums_of_a_set():
 def test_clauses_about_lists_of_records_compile():
     one = bare(ROOT / "tests/inference/lists/retries.accord")
     deadline = Deadline(None).after_work(12)
-    search = refinement_of(Templates(one.model), sizes.first(one.model), 0, deadline, print)
+    templates = Templates(one.model)
+    walks = Walks(one.model, sizes.first(one.model), templates.literals, 0, varied=True)
+    states = walks.states(200, deadline, (8, 14, 22, 36))
+    search = Refinement(one.model, deadline, Separation(templates, states, 0, deadline), print)
     with suppress(OutOfTime):
         search.run((), print)
     printed = declarations(one.model, search.hints)

@@ -14,8 +14,8 @@ from accordant.inference.numeric.frames import Samples
 from accordant.inference.numeric.lengths import Lengths
 from accordant.inference.numeric.mining import Miner
 from accordant.inference.numeric.templates import Templates
-from accordant.inference.numeric.walks import Walks
 from accordant.inference.printing.declare import declarations
+from accordant.inference.sampling.walks import Walks
 from accordant.model.validate import validate
 
 from tests.compiling import ROOT

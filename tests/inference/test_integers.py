@@ -19,9 +19,9 @@ from accordant.inference.numeric.linear import comparison, merged
 from accordant.inference.numeric.mining import Miner
 from accordant.inference.numeric.table import Table
 from accordant.inference.numeric.templates import Templates
-from accordant.inference.numeric.walks import Walks
 from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.grouping import meanings
+from accordant.inference.sampling.walks import Walks
 from accordant.model.term import INT, Apply, Arithmetic, Sort, Sum, Symbol, Var, conjunction
 from accordant.model.validate import validate
 from accordant.pipeline.claims import verify

@@ -10,10 +10,9 @@ import pytest
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.declaration import text_of
+from accordant.inference.logs.lists import appended_lists
+from accordant.inference.logs.shape import recognise
 from accordant.inference.printing.formulas import Phrases
-from accordant.inference.replication.shape import epochs, logs, shape_of
-from accordant.inference.replication.walks import Executions
-from accordant.inference.sampling import sizes
 from accordant.pipeline.claims import verify
 from accordant.pipeline.lemmas import extended
 
@@ -45,15 +44,16 @@ def bare(path: Path, old: str = "", new: str = ""):
 )
 def test_the_shape_is_read_from_the_handlers(path, expected):
     model = bare(path).model
-    role = next(logs(model))[0].of
-    walks = Executions(model, sizes.first(model), epochs(model, role), 0)
-    shape = shape_of(model, [walks.execution() for _ in range(25)])
+    shape = recognise(model, appended_lists)
     leads = Phrases(model).say(shape.leads, {shape.node: "n"})
-    assert (shape.log.declared, shape.epoch.declared, str(shape.tag), leads) == ("log", *expected)
+    assert (shape.entries.declared, shape.epoch.declared, str(shape.stamp), leads) == (
+        "log",
+        *expected,
+    )
 
 
 def test_a_list_without_quorums_is_no_replicated_log():
-    assert not [*logs(bare(HERE / "lists" / "mirror.accord").model)]
+    assert recognise(bare(HERE / "lists" / "mirror.accord").model, appended_lists) is None
 
 
 @pytest.mark.parametrize(

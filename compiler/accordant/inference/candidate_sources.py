@@ -2,73 +2,149 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+import random
+from abc import abstractmethod
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import Generic
 
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
-from accordant.inference.clauses.refinement import refinement_of
+from accordant.finite.structure import Structure
+from accordant.finite.successors import machine
+from accordant.inference.clauses.refinement import Refinement
+from accordant.inference.clauses.separation import Separation
 from accordant.inference.counterexample_sources import General
 from accordant.inference.declaration import Declaration
+from accordant.inference.ledger import Claimed, L
 from accordant.inference.lemma import Lemma
+from accordant.inference.logs.lists import appended_lists
+from accordant.inference.logs.shape import recognise
+from accordant.inference.logs.walks import Executions
+from accordant.inference.numeric.frames import Samples
 from accordant.inference.numeric.houdini import Houdini
 from accordant.inference.numeric.search import NumericSearch
 from accordant.inference.numeric.templates import Templates
-from accordant.inference.replication.search import Proof, prove_log
+from accordant.inference.replication.candidates import Candidate, candidates
+from accordant.inference.replication.records import Records
+from accordant.inference.replication.search import LogSelection, situation
 from accordant.inference.sampling import sizes
+from accordant.inference.sampling.walks import Walks
 from accordant.inference.search.cti import Claim
 from accordant.inference.search.loop import MINIMIZING
+from accordant.inference.selection import Selection, lemmas_of
 from accordant.inference.source import LAST_SECONDS, SCHEMA_CREDIT, Found, Problem, Source, last
 from accordant.model.system import Assertion, Model, Property
+from accordant.model.term import symbols_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.verdict import Counterexample, Obligation
+
+_WALKS = 200
+"""The random executions that supply the samples."""
+
+_SHORT = (8, 14, 22, 36)
+"""Their lengths for clauses, whose rows are joined."""
+
+_KEPT, _MINED = 3000, 800
+"""The most samples of a replicated log, and those of them on which every candidate is tested."""
 
 _ABSTRACT = 60.0
 """The most work for one search on an abstraction without arithmetic."""
 
 
-class _Selecting(Source):
+class _Selecting(Source, Generic[L]):
+    """A source whose candidates go through a `Selection`."""
+
     credit = 30.0  # these mostly succeed or end by then
-    houdini: Houdini | None = None
+    selection: Selection[L] | None = None
 
-    def _ending(self, houdini: Houdini) -> str:
+    def _adopt(self, selection: Selection[L], tested: Collection[Structure] = ()) -> bool:
+        """Connect a selection with the other sources; return whether it is worth running.
+
+        Its candidates hold in the states that were `tested`. In a simplified model, only a proof
+        of all claims is of use.
+        """
+        samples, self.selection = self.problem.samples, selection
+        selection.known = self._known
+        selection.is_plausible = lambda lemma: samples.allows(lemma.formula, tested)
+        own = (claim for claim in selection.wanted if isinstance(claim, Property | Assertion))
+        false = selection.false = {claim for claim in own if claim.name in samples.broken}
+        selection.dropped = dict.fromkeys(false)
+        return not (false and (self.problem.simple or false.issuperset(selection.wanted)))
+
+    def _ending(self, selection: Selection[L]) -> str:
         """Return why the selection that has just ended is no proof."""
-        if houdini.false.issuperset(houdini.open) or (houdini.false and self.problem.simple):
-            self.problem.settled_by = self if houdini.false else None
-        names = [claim.name for claim in houdini.open if not isinstance(claim, Lemma)]
-        false = [c.name for c in houdini.open if c in houdini.false and not isinstance(c, Lemma)]
-        if false:
-            return f"a random execution violates {', '.join(false)}"
-        return f"no candidate invariants make {', '.join(names)} inductive" if names else ""
+        false = selection.false
+        if false.issuperset(selection.open) or (false and self.problem.simple):
+            self.problem.settled_by = self if false else None
+        open_ = [claim for claim in selection.open if isinstance(claim, Property | Assertion)]
+        if names := ", ".join(claim.name for claim in open_ if claim in false):
+            return f"a random execution violates {names}"
+        names = ", ".join(claim.name for claim in open_)
+        return f"no candidate invariants make {names} inductive" if names else ""
 
-    def inductive(self) -> Collection[Claim] | None:
+    def inductive(self) -> Collection[object] | None:
         """See `Source`."""
-        return None if self.houdini is None else self.houdini.proved()
+        return None if self.selection is None else self.selection.proved()
 
     def proof(self) -> tuple[Declaration, ...]:
         """See `Source`."""
-        houdini = self._minimized(last(time_left()))
-        return self._said(houdini, houdini.proved())
+        selection = self._minimized(last(time_left()))
+        return self._printed(selection, selection.proved())
 
     def failure(self) -> Found:
         """See `Source`."""
-        assert self.houdini is not None
-        nearly = self.houdini.nearly()
-        houdini = self._minimized(last())
-        proved = houdini.proved()
-        said = self._said(houdini, proved)
+        assert self.selection is not None
+        nearly = self.selection.nearly()
+        selection = self._minimized(last())
+        proved = selection.proved()
+        said = self._printed(selection, proved)
         safety = tuple(p.name for p in self.model.properties if p.kind == "safety" and p in proved)
         found = Found(said, False, self.reason, proved=safety, nearly=self._nearly(nearly, said))
-        obligation = houdini.failure() if time_left() > LAST_SECONDS else None
-        step = obligation and self._breaking(obligation, proved, houdini)
+        obligation = selection.failure() if time_left() > LAST_SECONDS else None
+        step = obligation and self._breaking(obligation, proved, selection.false)
         return replace(found, broken=obligation.name, open=step) if obligation and step else found
 
-    def _minimized(self, deadline: Deadline) -> Houdini:
+    @abstractmethod
+    def _minimized(self, deadline: Deadline) -> Selection[L]:
         """Return the selection with a small set of claims that are proved from each other."""
-        assert self.houdini is not None
-        houdini = first = self.houdini
+
+    @abstractmethod
+    def _printed(
+        self, selection: Selection[L], proved: Mapping[Claimed[L], Collection[Claimed[L]]]
+    ) -> tuple[Declaration, ...]:
+        """Return the declarations that some proved claims need."""
+
+    def _breaking(
+        self, obligation: Obligation, proved: Iterable[Claimed[L]], false: Collection[object]
+    ) -> Counterexample | None:
+        """Return a step that breaks an obligation, from a state in which all claims hold."""
+        known = {*self.model.symbols}
+        formulas = (c.formula for c in lemmas_of(proved) if symbols_of(c.formula) <= known)
+        lemmas = (Property("invariant", f"lemma {i}", one) for i, one in enumerate(formulas))
+        own = (p for p in self.model.properties if p.name == obligation.name or p not in false)
+        context = Context(self.model, (*own, *lemmas))
+        with suppress(OutOfTime):
+            return CounterexampleFinder(context).find(obligation, last(LAST_SECONDS / 2).remaining)
+        return None
+
+
+class _OfLemmas(_Selecting[Lemma]):
+    def _sampled(self, walks: Walks, count: int, *lengths: Sequence[int]) -> list[Structure]:
+        states = walks.states(count, self.deadline, *lengths)
+        self.problem.samples.add(walks, states)
+        return states
+
+    def _printed(
+        self, selection: Selection[Lemma], proved: Mapping[Claim, Collection[Claim]]
+    ) -> tuple[Declaration, ...]:
+        return self._said(selection, proved)
+
+    def _minimized(self, deadline: Deadline) -> Houdini:
+        assert isinstance(self.selection, Houdini)
+        houdini = first = self.selection
         first.deadline, proved = deadline, first.proved()
         with suppress(OutOfTime):
             if any(isinstance(c, Assertion) and c not in proved for c in first.wanted):
@@ -83,42 +159,20 @@ class _Selecting(Source):
             houdini.minimize()
         return houdini
 
-    def _breaking(
-        self, obligation: Obligation, proved: Iterable[Claim], houdini: Houdini
-    ) -> Counterexample | None:
-        """Return a step that breaks an obligation, from a state in which all claims hold."""
-        lemmas = (
-            Property("invariant", f"lemma {i}", c.formula)
-            for i, c in enumerate(proved)
-            if isinstance(c, Lemma)
-        )
-        own = (
-            p for p in self.model.properties if p.name == obligation.name or p not in houdini.false
-        )
-        context = Context(self.model, (*own, *lemmas))
-        with suppress(OutOfTime):
-            return CounterexampleFinder(context).find(obligation, last(LAST_SECONDS / 2).remaining)
-        return None
 
-
-class Mined(_Selecting):
+class Mined(_OfLemmas):
     """Instances of templates, and lemmas of an abstraction without arithmetic."""
 
     def _search(self) -> str:
-        problem, seed = self.problem, self.options.seed
-        search = NumericSearch(
-            self.model,
-            problem.scope,
-            seed,
-            self.deadline,
-            problem.progress,
-            self._argument,
-            problem.mined,
-        )
-        self.houdini = search.houdini
-        self.houdini.hints += self._known()
-        search.run(whole=problem.simple is not None)
-        return self._ending(self.houdini)
+        problem, seed, templates = self.problem, self.options.seed, Templates(self.model)
+        self.selection = houdini = Houdini(self.model, self.deadline)
+        problem.progress(f"looking at states with {problem.scope.describe(self.model)}, and more")
+        count = _WALKS if self.model.clocks is None else 2 * _WALKS  # leases expire in most of them
+        states = self._sampled(Walks(self.model, problem.scope, templates.literals, seed), count)
+        if self._adopt(houdini, states):
+            samples = Samples(templates, states, seed)
+            NumericSearch(houdini, samples, problem.progress, self._argument, problem.mined).run()
+        return self._ending(houdini)
 
     def _argument(self, model: Model) -> dict[Claim, tuple[Claim, ...]]:
         """Return an argument for the properties of a model without integers."""
@@ -129,51 +183,67 @@ class Mined(_Selecting):
         return General(Problem(model, scope, options, deadline, self.problem.progress)).argument()
 
 
-class Clauses(_Selecting):
+class Clauses(_OfLemmas):
     """Clauses that exclude counterexamples to induction, or mined lemmas that are simpler."""
 
     explains = False
 
     def _search(self) -> str:
-        problem, templates = self.problem, Templates(self.model)
-        self.houdini = clauses = refinement_of(
-            templates, problem.scope, self.options.seed, self.deadline, problem.progress
+        problem, model, seed = self.problem, self.model, self.options.seed
+        problem.progress(
+            f"looking at short executions with {problem.scope.describe(model)}, and more"
         )
+        templates = Templates(model)
+        walks = Walks(model, problem.scope, templates.literals, seed, varied=True)
+        states = self._sampled(walks, _WALKS, _SHORT)
+        separation = Separation(templates, states, seed, self.deadline)
+        clauses = Refinement(model, self.deadline, separation, problem.progress)
         clauses.mined = problem.mined
-        clauses.hints += self._known()
-        clauses.run((), problem.progress)
+        if self._adopt(clauses, states):
+            clauses.run((), problem.progress)
         return self._ending(clauses)
 
 
-class ListLog(Source):
-    """The schema for a replicated log that is a list."""
+class Replicated(_Selecting[Candidate]):
+    """The schema for a replicated log, where that is a list."""
 
     explains, credit = False, SCHEMA_CREDIT
-    _proof: Proof | None = None
 
     def _search(self) -> str:
-        problem, seed = self.problem, self.options.seed
-        self._proof = prove_log(self.model, problem.scope, seed, self.deadline, problem.progress)
-        if self._proof is not None and not self._proof.open:
-            return ""
-        self.deadline.check()
-        names = "the claims" if self._proof is None else ", ".join(self._proof.open)
-        return f"no candidate invariants make {names} inductive"
+        problem, model, seed = self.problem, self.model, self.options.seed
+        if (log := recognise(model, appended_lists, seed)) is None:
+            return "no candidate invariants make the claims inductive"
+        f = Records(model, log)
+        walks = Executions(f.model, problem.scope, (log.epoch,), seed)
+        states = walks.explore(situation(model, log), self.deadline)
+        random.Random(seed).shuffle(states)
+        del states[_KEPT:]
+        properties = machine(model).properties.items()
+        walks.broken.update(name for name, holds in properties if not all(map(holds, states)))
+        problem.samples.add(walks, states)
+        if walks.broken:
+            return f"a random execution violates {', '.join(sorted(walks.broken))}"
+        problem.progress("testing lemmas about the log on samples")
+        selection = LogSelection(
+            f, candidates(f, states[:_MINED], seed, self.deadline), self.deadline
+        )
+        if self._adopt(selection):
+            holds = selection.is_plausible
+            selection.is_plausible = lambda lemma: selection.is_sayable(lemma) and holds(lemma)
+            selection.select(problem.progress)
+        return self._ending(selection)
 
-    def inductive(self) -> Collection[Claim] | None:
-        """See `Source`."""
-        if (proof := self._proof) is None:
-            return None
-        return [p for p in self.model.properties if p.name in proof.proved]
+    def _minimized(self, deadline: Deadline) -> Selection[Candidate]:
+        assert self.selection is not None
+        self.selection.deadline = deadline
+        with suppress(OutOfTime):
+            self.selection.minimize()
+        return self.selection
 
-    def proof(self) -> tuple[Declaration, ...]:
-        """See `Source`."""
-        assert self._proof is not None
-        facts = (one for one in self.problem.facts if one.fact.name in self._proof.axioms)
-        return (*(fact.declaration for fact in facts), *self._proof.declarations)
-
-    def failure(self) -> Found:
-        """See `Source`."""
-        proved = (c for c in self.inductive() or () if isinstance(c, Property))
-        safety = tuple(p.name for p in proved if p.kind == "safety")
-        return Found(self.proof(), False, self.reason, proved=safety)
+    def _printed(
+        self,
+        selection: Selection[Candidate],
+        proved: Mapping[Claimed[Candidate], Collection[Claimed[Candidate]]],
+    ) -> tuple[Declaration, ...]:
+        assert isinstance(selection, LogSelection)
+        return (*self._facts(selection.axioms(proved)), *selection.declarations(proved))

@@ -29,7 +29,7 @@ from accordant.inference.search.loop import MINIMIZING, Search, Stuck
 from accordant.inference.search.sparse import SparseTransition, narrowed
 from accordant.inference.search.transition import Transition
 from accordant.inference.source import LAST_SECONDS, SCHEMA_CREDIT, Found, Source, last
-from accordant.model.system import Model
+from accordant.model.system import Model, Property
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Counterexample
 
@@ -50,7 +50,8 @@ class _Guided(Source):
         self.problem.progress(
             f"sampling states with {self.problem.scope.describe(self.model)} and larger instances"
         )
-        evidence = kind(
+        evidence = self.problem.samples.evidence(
+            kind,
             self.model,
             self.words,
             options.seed,
@@ -66,13 +67,16 @@ class _Guided(Source):
         """Whether the samples satisfy safety; in a simplified model, the spec's invariants too."""
         is_simple = self.problem.simple is not None
         own = (p for p in self.model.properties if p.kind == "safety" or is_simple)
-        return all(evidence.holds(p.formula) for p in own)
+        return all(self._holds(evidence, p) for p in own)
+
+    def _holds(self, evidence: Evidence, claim: Property) -> bool:
+        return claim.name not in self.problem.samples.broken and evidence.holds(claim.formula)
 
     def _begin(
         self, scope: Scope, evidence: Evidence, kind: Callable[..., Search] = Search
     ) -> Search:
         """Begin a search, without those of the spec's own invariants that a known state breaks."""
-        kept = [p for p in self.model.properties if p.kind == "safety" or evidence.holds(p.formula)]
+        kept = [p for p in self.model.properties if p.kind == "safety" or self._holds(evidence, p)]
         model, options = structs.replace(self.model, properties=tuple(kept)), self.options
         steps = Steps(
             model, scope, self.deadline, Transition if kind is Search else SparseTransition

@@ -15,11 +15,10 @@ from dataclasses import replace
 
 from accordant.deadline import Deadline, OutOfTime, limited, meter, time_left
 from accordant.finite.integers import has_computed_values
-from accordant.inference.candidate_sources import Clauses, ListLog, Mined
+from accordant.inference.candidate_sources import Clauses, Mined, Replicated
 from accordant.inference.clauses.refinement import has_tagged_sets, sends_tagged_sets
 from accordant.inference.counterexample_sources import Bounded, General
 from accordant.inference.denial.search import compares_logs, is_applicable
-from accordant.inference.lemma import Lemma
 from accordant.inference.logs.shape import find_log
 from accordant.inference.printing.formulas import Unsayable
 from accordant.inference.sampling import sizes
@@ -28,7 +27,7 @@ from accordant.inference.source import LAST_SECONDS, Problem, Source
 from accordant.inference.source import Found as Found
 from accordant.inference.source import Options as Options
 from accordant.inference.turns import in_turns
-from accordant.model.system import Model
+from accordant.model.system import Assertion, Model, Property
 
 _UNLIKELY = 10.0
 """The unlikely sources together get as much work as the likely ones, and at least this."""
@@ -98,7 +97,7 @@ def _kinds(model: Model, options: Options) -> tuple[list[type[Source]], list[typ
     """Return the sources that are likely to prove a model, in their order, and the others."""
     if has_computed_values(model):
         kinds: list[type[Source]] = [Clauses, Mined] if has_tagged_sets(model) else [Mined, Clauses]
-        return [ListLog] * bool(model.quorums and model.clocks is None) + kinds, []
+        return [Replicated] * bool(model.quorums and model.clocks is None) + kinds, []
     if sends_tagged_sets(model):
         return [General, Clauses, Mined], []
     if not (options.native and is_applicable(model)):
@@ -114,7 +113,7 @@ def _failure(sources: Sequence[Source]) -> Found:
     """Return the report of the source that has proved most of the spec's own claims."""
 
     def merit(source: Source) -> tuple[bool, int, bool, float]:
-        proved = sum(not isinstance(claim, Lemma) for claim in source.inductive() or ())
+        proved = sum(isinstance(claim, Property | Assertion) for claim in source.inductive() or ())
         return source is source.problem.settled_by, proved, source.explains, source.work
 
     best = max(sources, key=merit)

@@ -9,104 +9,170 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import Generic, TypeVar
+from functools import cache
 
-_Claim = TypeVar("_Claim")
-_Task = TypeVar("_Task")
+from msgspec import structs
+
+from accordant.deadline import Deadline
+from accordant.inference.ledger import Claimed, L, Ledger, reached, self_supporting
+from accordant.inference.lemma import Lemma
+from accordant.model.system import Assertion, Model, Property
+from accordant.prove.attempts import Attempt
+from accordant.prove.obligations import Task
+from accordant.verdict import Obligation
 
 
-def self_supporting(uses: dict[_Claim, list[_Claim]]) -> dict[_Claim, list[_Claim]]:
-    """Return the greatest subset of some proved claims whose proofs use no others."""
-    while lacking := {claim for claim, used in uses.items() if not uses.keys() >= {*used}}:
-        uses = {claim: used for claim, used in uses.items() if claim not in lacking}
-    return uses
+class Selection(Ledger[L], ABC):
+    """Proves the `wanted` claims of a model. A subclass chooses hypotheses and attempts.
 
+    `dropped` has the task at which each claim failed. `false`: those that an execution violates.
+    """
 
-class Selection(ABC, Generic[_Claim, _Task]):
-    """The loop. A subclass has the candidates and the prover."""
-
-    dropped: Collection[_Claim]
+    def __init__(self, model: Model, deadline: Deadline) -> None:
+        super().__init__(model, deadline)
+        assertions = {a.name: a for action in model.actions for a in action.assertions}
+        self.wanted: list[Claimed[L]] = [*model.properties, *assertions.values()]
+        self.dropped: dict[Claimed[L], Task | None] = {}
+        self.false: set[Claimed[L]] = set()
+        self.known: Callable[[], Sequence[Lemma]] = tuple
+        """The inductive lemmas of the other sources."""
+        self.is_plausible: Callable[[L], bool] = lambda lemma: True
+        """Whether no sample refutes a lemma."""
+        self._taken: set[Lemma] = set()
+        self._worked: dict[str, Attempt] = {}
+        """How each task was proved, by its digest."""
 
     @abstractmethod
-    def _roots(self) -> Iterable[_Claim]:
-        """Return the claims that are to be proved in any case."""
+    def _price(self, lemma: L) -> tuple[int, ...]:
+        """Return how gladly to do without a lemma."""
 
     @abstractmethod
-    def _tasks_of(self, claim: _Claim) -> Sequence[_Task]:
-        """Return the obligations of a claim."""
-
-    @abstractmethod
-    def _core(self, task: _Task) -> Sequence[_Claim] | None:
-        """Return what the last proof of an obligation has used; None if there was none."""
-
-    @abstractmethod
-    def _price(self, claim: _Claim) -> tuple[int, ...] | None:
-        """Return how gladly to do without a candidate; None for a claim of the spec."""
-
-    @abstractmethod
-    def _discharge(self, claim: _Claim, task: _Task, needed: Sequence[_Claim]) -> bool:
+    def _discharge(self, claim: Claimed[L], task: Task, needed: Sequence[Claimed[L]]) -> bool:
         """Prove an obligation, with few claims besides the `needed` ones."""
 
     @abstractmethod
-    def _give_up(self, claim: _Claim, task: _Task) -> None:
-        """Drop a claim whose obligation has failed, or give it other obligations."""
+    def _offer(self, lemmas: Sequence[Lemma]) -> None:
+        """Make candidates of the lemmas of other sources."""
 
-    @abstractmethod
-    def _prove_again(self, task: _Task, given: Sequence[_Claim]) -> bool:
-        """Prove an obligation from other claims, in the way that has worked before."""
+    def _roots(self) -> Iterable[Claimed[L]]:
+        """Return the claims that are to be proved in any case."""
+        return self.wanted
 
-    def _in_turn(self, needed: Sequence[_Claim]) -> Iterable[_Claim]:
+    def _in_turn(self, needed: Sequence[Claimed[L]]) -> Iterable[Claimed[L]]:
         """Return the needed claims, the latest first: if that fails, least work is lost."""
         return reversed(needed)
 
+    def _drop(self, claim: Claimed[L], task: Task | None) -> None:
+        self.dropped[claim] = task
+
+    # --- the loop -----------------------------------------------------------------------------
+
     def select(self, log: Callable[[str], None]) -> None:
         """Go on until every needed claim is proved. Raises `OutOfTime`."""
+        is_plausible: Callable[[L], bool] = cache(self.is_plausible)
+        self._learns()
         while True:
             needed = self._needed()
+            if false := [lemma for lemma in lemmas_of(needed) if not is_plausible(lemma)]:
+                for lemma in false:
+                    self._drop(lemma, None)
+                continue
             every = ((c, task) for c in self._in_turn(needed) for task in self._tasks_of(c))
             if (found := next((x for x in every if not self._is_done(x[1])), None)) is None:
                 return
             log(f"{len(needed)} invariants needed, {len(self.dropped)} dropped")
-            if not self._discharge(*found, needed):
-                self._give_up(*found)
+            if self._discharge(*found, needed) or self._learns():
+                continue
+            if found[0] in self.derived:
+                self.forget(found[0])
+            else:
+                self._drop(*found)
 
-    def proved(self) -> dict[_Claim, list[_Claim]]:
-        """Return the needed claims that are proved from each other, with those that each uses."""
-        done = (c for c in self._needed() if all(map(self._is_done, self._tasks_of(c))))
-        return self_supporting({claim: self._used(claim) for claim in done})
+    def _learns(self) -> bool:
+        """Take what the other sources have found meanwhile; return whether there is anything."""
+        if new := [lemma for lemma in self.known() if lemma not in self._taken]:
+            self._taken.update(new)
+            self._offer(new)
+        return bool(new)
 
     def minimize(self) -> None:
         """Do without each lemma, the costliest first, if the others suffice. Raises `OutOfTime`."""
         for lemma in self._by_price(self.proved()):
             others = [claim for claim in self.proved() if claim != lemma]
-            users = [t for c in others for t in self._tasks_of(c) if lemma in (self._core(t) or ())]
+            users = [t for c in others for t in self._tasks_of(c) if lemma in self._cores[t.digest]]
             all(self._prove_again(task, others) for task in users)
 
-    def _shrink(self, task: _Task, needed: Sequence[_Claim]) -> None:
+    # --- the result ---------------------------------------------------------------------------
+
+    def proved(self) -> dict[Claimed[L], list[Claimed[L]]]:
+        """Return the needed claims that are proved from each other, with those that each uses."""
+        done = (c for c in self._needed() if all(map(self._is_done, self._tasks_of(c))))
+        uses = {claim: self._used(claim) for claim in done}
+        return {claim: uses[claim] for claim in self_supporting(uses)}
+
+    @property
+    def open(self) -> list[Claimed[L]]:
+        """The wanted claims that were dropped."""
+        return [claim for claim in self.wanted if claim in self.dropped]
+
+    def failure(self) -> Obligation | None:
+        """Return an obligation of a wanted claim that a step may break."""
+        for claim in self.open:
+            task = self.dropped[claim]
+            if task is not None and task.inductive and isinstance(claim, Property | Assertion):
+                return structs.replace(task.obligation, name=claim.name)
+        return None
+
+    def nearly(self) -> list[L]:
+        """Return the dropped lemmas that open claims have used, those with most proofs first."""
+        tasks = (task for claim in self.open for task in self._tasks.get(claim, ()))
+        used = dict.fromkeys(c for task in tasks for c in self._cores.get(task.digest, ()))
+
+        def unproved(lemma: L) -> int:
+            return sum(task.digest not in self._cores for task in self._tasks_of(lemma))
+
+        return sorted(lemmas_of(c for c in used if self.dropped.get(c)), key=unproved)
+
+    # --- one obligation -----------------------------------------------------------------------
+
+    def _prove(self, task: Task, given: Collection[Claimed[L]], rows: Iterable[Attempt]) -> bool:
+        """Make some attempts; keep the core of the first that finds a proof."""
+        hypotheses = self._hypotheses(given)
+        for row in rows:
+            if self._keep(task, given, self._session.attempt(task, hypotheses, row, self.deadline)):
+                self._worked[task.digest] = row
+                return True
+        return False
+
+    def _prove_again(self, task: Task, given: Sequence[Claimed[L]]) -> bool:
+        """Prove an obligation from other claims, in the way that has worked before."""
+        if task.obligation.action is None:  # a corollary must not follow from properties
+            given = [*lemmas_of(given)]
+        return self._prove(task, given, [self._worked[task.digest]])
+
+    def _shrink(self, task: Task, needed: Sequence[Claimed[L]]) -> None:
         """Take from a core the new lemmas that it can do without, the costliest first."""
-        new = self._by_price(claim for claim in self._core(task) or () if claim not in needed)
+        new = self._by_price(claim for claim in self._cores[task.digest] if claim not in needed)
         for lemma in new if len(new) > 1 else ():
-            if lemma in (core := self._core(task) or ()):
+            if lemma in (core := self._cores[task.digest]):
                 self._prove_again(task, [c for c in (*needed, *core) if c != lemma])
 
-    def _by_price(self, claims: Iterable[_Claim]) -> list[_Claim]:
-        prices = {claim: price for claim in claims if (price := self._price(claim)) is not None}
-        return sorted(prices, key=prices.__getitem__, reverse=True)
+    def _by_price(self, claims: Iterable[Claimed[L]]) -> list[L]:
+        return sorted(lemmas_of(claims), key=self._price, reverse=True)
 
-    def _is_done(self, task: _Task) -> bool:
-        core = self._core(task)
+    def _is_done(self, task: Task) -> bool:
+        core = self._cores.get(task.digest)
         return core is not None and not any(claim in self.dropped for claim in core)
 
-    def _used(self, claim: _Claim) -> list[_Claim]:
+    def _used(self, claim: Claimed[L]) -> list[Claimed[L]]:
         done = filter(self._is_done, self._tasks_of(claim))
-        return [*dict.fromkeys(other for task in done for other in self._core(task) or ())]
+        return [*dict.fromkeys(other for task in done for other in self._cores[task.digest])]
 
-    def _needed(self) -> list[_Claim]:
+    def _needed(self) -> list[Claimed[L]]:
         """Return the roots that are left, then the claims that their proofs use, and so on."""
-        order = [claim for claim in self._roots() if claim not in self.dropped]
-        reached = {*order}
-        for claim in order:
-            more = [other for other in self._used(claim) if other not in reached]
-            order += more
-            reached.update(more)
-        return order
+        return reached((claim for claim in self._roots() if claim not in self.dropped), self._used)
+
+
+def lemmas_of(claims: Iterable[Claimed[L]]) -> list[L]:
+    """Return the claims that are not the spec's own."""
+    return [claim for claim in claims if not isinstance(claim, Property | Assertion)]

@@ -23,11 +23,11 @@ from accordant.inference.lemma import Lemma, Part
 from accordant.inference.logs.shape import find_log
 from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.support import finitely_supported, is_guarded
-from accordant.inference.numeric.walks import Walks
 from accordant.inference.printing.implications import plainly
 from accordant.inference.printing.spec_names import spec_words
 from accordant.inference.printing.values import Unsayable
 from accordant.inference.sampling import sizes
+from accordant.inference.sampling.walks import Walks
 from accordant.model.history import with_history
 from accordant.model.slicing import Slice, weakened
 from accordant.model.sorts import QuorumSort

@@ -13,14 +13,15 @@ from msgspec import structs
 from accordant.cache import Cache
 from accordant.deadline import GRACE, Deadline, OutOfTime, time_left
 from accordant.inference.declaration import Declaration
+from accordant.inference.ledger import Ledger
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.schema import Schema
 from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import Phrases
 from accordant.inference.printing.histories import history_declaration
 from accordant.inference.quorum_facts import QuorumFact, missing_facts
+from accordant.inference.sampling.store import Store
 from accordant.inference.search.cti import Claim
-from accordant.inference.search.ledger import Ledger
 from accordant.inference.simplify import Simplified
 from accordant.model.system import Model
 from accordant.model.term import symbols_of
@@ -102,6 +103,7 @@ class Problem:
     progress: Callable[[str], None]
     simple: Simplified | None = None
     sources: list[Source] = field(default_factory=list)
+    samples: Store = field(default_factory=Store)
     settled_by: Source | None = None
     mined: list[Lemma] = field(default_factory=list)
     """Instances of templates that hold in all samples, once they have not sufficed."""
@@ -167,7 +169,7 @@ class Source(ABC):
         """Return why there is no proof, or nothing if there is one. Raises `OutOfTime`."""
 
     @abstractmethod
-    def inductive(self) -> Collection[Claim] | None:
+    def inductive(self) -> Collection[object] | None:
         """Return the claims that seem inductive together so far; None if it has no candidates."""
 
     @abstractmethod
@@ -185,8 +187,12 @@ class Source(ABC):
         lemmas = (claim for claims in others for claim in claims if isinstance(claim, Lemma))
         return [one for one in dict.fromkeys(lemmas) if symbols >= symbols_of(one.formula)]
 
+    def _facts(self, used: Collection[str]) -> list[Declaration]:
+        """Return the facts about quorums that are among some axioms, and that the spec lacks."""
+        return [found.declaration for found in self.problem.facts if found.fact.name in used]
+
     def _said(
-        self, proofs: Ledger, needs: Mapping[Claim, Collection[Claim]]
+        self, proofs: Ledger[Lemma], needs: Mapping[Claim, Collection[Claim]]
     ) -> tuple[Declaration, ...]:
         """Return the lemmas among some proved claims, and the facts that the proofs lean on."""
         supports: dict[Lemma, list[tuple[Lemma | str, str]]] = {}
@@ -196,11 +202,7 @@ class Source(ABC):
                     user = claim if isinstance(claim, Lemma) else claim.name
                     supports.setdefault(other, []).append((user, action))
         uses = {lemma: users[0] for lemma, users in supports.items()}
-        facts = [
-            found.declaration
-            for found in self.problem.facts
-            if found.fact.name in proofs.axioms(needs)
-        ]
+        facts = self._facts(proofs.axioms(needs))
         lemmas = [claim for claim in needs if isinstance(claim, Lemma)]
         if (simple := self.problem.simple) is not None:
             return (*facts, *self._carried(simple, lemmas, supports))
@@ -249,7 +251,7 @@ class Source(ABC):
         return (*found, *declarations(model, simple.bounds(used), taken))
 
     def _nearly(
-        self, lemmas: Iterable[Claim], said: Collection[Declaration]
+        self, lemmas: Iterable[object], said: Collection[Declaration]
     ) -> tuple[Declaration, ...]:
         """Return the first few lemmas that compile with the spec and what is `said`."""
         names = {declaration.name for declaration in said}

@@ -18,8 +18,8 @@ from accordant.finite.successors import machine
 from accordant.inference.clauses.records import Record, Records
 from accordant.inference.clauses.units import Units
 from accordant.inference.numeric.frames import variable
-from accordant.inference.numeric.query import Query
 from accordant.inference.numeric.templates import Template, Templates, direction
+from accordant.inference.sampling.query import Query
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.term import (
     BOOL,

@@ -18,9 +18,7 @@ from accordant.finite.successors import machine
 from accordant.inference.clauses.cause import Cause
 from accordant.inference.clauses.separation import COSTS, Separation
 from accordant.inference.lemma import Lemma
-from accordant.inference.numeric.houdini import Houdini
-from accordant.inference.numeric.templates import Templates
-from accordant.inference.numeric.walks import Walks
+from accordant.inference.numeric.houdini import FREE, MATCHING, Houdini
 from accordant.inference.search.argument import price
 from accordant.inference.search.cti import Claim
 from accordant.model.sorts import IntegerSort, OpaqueSort, OrderedSort, SetSort
@@ -34,11 +32,8 @@ from accordant.modelcheck.bmc.symbolic_unrolling import (
 )
 from accordant.modelcheck.replay import take
 from accordant.modelcheck.scope import Scope, is_single, sized_sorts, with_parameters
+from accordant.prove.attempts import Attempt
 from accordant.prove.obligations import Task, uses_sums
-from accordant.prove.queries import Strategy
-
-_WALKS, _STEPS = 200, (8, 14, 22, 36)
-"""The executions that supply the samples, and their lengths: short, since rows are joined."""
 
 _SIZES = (1, 2, 3)
 """The nodes of each role in the instances that CTIs come from."""
@@ -49,7 +44,7 @@ _MINED = 7
 _SMALL = 12
 """The integers of a CTI are within this of 0, if they can be."""
 
-_STRATEGIES = (Strategy(), Strategy(matching=False))
+_STRATEGIES = (MATCHING, FREE)
 
 
 def has_tagged_sets(model: Model) -> bool:
@@ -73,19 +68,6 @@ def sends_tagged_sets(model: Model) -> bool:
     return tagged and not model.quorums
 
 
-def refinement_of(
-    templates: Templates, scope: Scope, seed: int, deadline: Deadline, log: Callable[[str], None]
-) -> Refinement:
-    """Take samples, and return a search that knows which claims they violate."""
-    model = templates.model
-    log(f"looking at short executions with {scope.describe(model)}, and more")
-    walks = Walks(model, scope, templates.literals, seed, varied=True)
-    states = walks.states(_WALKS, deadline, _STEPS)
-    found = Refinement(model, deadline, Separation(templates, states, seed, deadline), log)
-    found.false = {c for c in found.wanted if not isinstance(c, Lemma) and c.name in walks.broken}
-    return found
-
-
 class Refinement(Houdini):
     """Proves the `wanted` claims from clauses, and from `mined` lemmas where these are simpler."""
 
@@ -94,7 +76,7 @@ class Refinement(Houdini):
     ) -> None:
         super().__init__(model, deadline)
         self.mined: Sequence[Lemma] = ()
-        self._separation, self._log = separation, log
+        self._model, self._separation, self._log = self._session.model, separation, log
         self._instances = [_Instance(self._model, scope, deadline) for scope in _scopes(model)]
         self._corollaries = {p for p in model.properties if _has_universal_premise(p.formula)}
         self._compiled: dict[Lemma, Callable[[Structure], object]] = {}
@@ -115,7 +97,7 @@ class Refinement(Houdini):
         return proved
 
     def _refine(
-        self, claim: Claim, action: Action | None, prove: Callable[[Sequence[Strategy]], bool]
+        self, claim: Claim, action: Action | None, prove: Callable[[Sequence[Attempt]], bool]
     ) -> bool | None:
         """Exclude CTIs until a proof succeeds or a CTI remains; None if neither happens.
 
@@ -135,20 +117,20 @@ class Refinement(Houdini):
                 return True
         return None
 
-    def _holds(self, task: Task, needed: Sequence[Claim], strategies: Sequence[Strategy]) -> bool:
+    def _holds(self, task: Task, needed: Sequence[Claim], strategies: Sequence[Attempt]) -> bool:
         proved = self._prove(task, self._pool, strategies)
         if proved:
             self._shrink(task, needed)
         return proved
 
     def _follows(
-        self, claim: Claim, task: Task, needed: Sequence[Claim], strategies: Sequence[Strategy]
+        self, claim: Claim, task: Task, needed: Sequence[Claim], strategies: Sequence[Attempt]
     ) -> bool:
         return bool(strategies) and self._derive(claim, task, needed)
 
     def _attempts(
         self, task: Task, needed: Sequence[Claim], pool: Sequence[Claim]
-    ) -> Iterator[tuple[Sequence[Claim], Sequence[Strategy]]]:
+    ) -> Iterator[tuple[Sequence[Claim], Sequence[Attempt]]]:
         if task.digest.endswith(" derived"):
             return iter(((self._assumable(needed), _STRATEGIES[:1]), (pool, _STRATEGIES)))
         return super()._attempts(task, needed, pool)

@@ -22,8 +22,8 @@ from accordant.inference.clauses.contexts import LITERAL, Context, Language
 from accordant.inference.clauses.forms import Forms, reads_relation
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.frames import row_rank
-from accordant.inference.numeric.query import Query
 from accordant.inference.numeric.templates import Templates
+from accordant.inference.sampling.query import Query
 from accordant.model.term import (
     INT,
     Equal,

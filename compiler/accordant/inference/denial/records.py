@@ -6,12 +6,13 @@ extended by the successor of a field, an element of a set in it, or the message 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, cached_property
 from itertools import product
 
 from accordant.inference.atoms.atom import occurrences
+from accordant.inference.atoms.atom import variables as variables_in
 from accordant.inference.denial.acknowledgements import (
     Acknowledgement,
     acknowledgements,
@@ -21,12 +22,12 @@ from accordant.inference.denial.acknowledgements import (
 )
 from accordant.inference.denial.flow import RESULT, Place, near_places
 from accordant.inference.denial.states import Compiler, Row, State
+from accordant.inference.records import cone, records
 from accordant.model.forms import instantiate
 from accordant.model.sorts import RoleSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
-    TRUE,
     Apply,
     Sort,
     Symbol,
@@ -36,7 +37,6 @@ from accordant.model.term import (
     exists,
     free_variables,
     subterms,
-    symbols_of,
 )
 
 ABSENT = -1
@@ -166,7 +166,10 @@ class Records:
         self._requests = cache(lambda reply: [*self._find_requests(reply)])
         every = acknowledgements(model, self._is_bounded) if part.joins else []
         self.acknowledgements = [one for one in every if one.message not in part.hidden]
-        self._plain = {s: self._history(s) for s in self.symbols if s.is_history}
+        self._plain = {
+            atom.symbol: self._history(atom)
+            for atom in self._atoms((s for s in self.symbols if s.is_history), "c")
+        }
         self.subjects = [
             *(replace(self._with_request(r)) for r in self._plain.values()),
             *self._stored(),
@@ -203,8 +206,12 @@ class Records:
             for row in state.tables[rows]
         )
 
-    def _history(self, symbol: Symbol) -> Record:
-        row = _row(symbol, "c")
+    def _atoms(self, symbols: Iterable[Symbol], prefix: str) -> Iterator[Apply]:
+        """Yield the rows of some symbols. Their tags are columns like any other here."""
+        return records(self.model, symbols, lambda i, sort: Var(f"{prefix}{i}", sort), split="")
+
+    def _history(self, atom: Apply) -> Record:
+        symbol, row = atom.symbol, variables_in(atom.arguments)
         extensions = []
         for column, field in enumerate(row):
             successor = self.model.counters.get(field.sort)
@@ -212,7 +219,7 @@ class Records:
                 extensions.append(Apply(successor, (field, Var(f"n{column}", field.sort))))
             for one in (d for d in self.model.sorts_of(SetSort) if d.sort == field.sort):
                 extensions.append(Apply(one.member, (*_row(one.member, f"e{column}_")[:-1], field)))
-        return Record(self.compiler, row, (Apply(symbol, row),), tuple(extensions))
+        return Record(self.compiler, row, (atom,), tuple(extensions))
 
     def _is_incremented(self, message: Symbol, column: int, successor: Symbol) -> bool:
         """Whether a receiver takes the successor of a field."""
@@ -339,39 +346,18 @@ class Records:
         """Yield the nodes, the keys of their maps, and the rows of their sets and options."""
         roles = {declaration.sort for declaration in self.model.sorts_of(RoleSort)}
         keyed = {}
-        for symbol in self.symbols:
-            if symbol.mutable and not symbol.is_history:
-                held, row = bool(symbol.holder), _row(symbol, "k")
-                alone = not roles.isdisjoint(symbol.arguments[held:])
-                if symbol.result == BOOL and len(row) > held:
-                    yield Record(self.compiler, row, (Apply(symbol, row),), (), held, alone)
-                    row = row[:held]
-                for keys in (row[:held], row):
-                    if keys:
-                        alone = not roles.isdisjoint(v.sort for v in keys[held:])
-                        keyed[keys, held] = Record(self.compiler, keys, (), (), held, alone)
+        for atom in self._atoms((s for s in self.symbols if not s.is_history), "k"):
+            symbol, row = atom.symbol, variables_in(atom.arguments)
+            held = bool(symbol.holder)
+            alone = not roles.isdisjoint(symbol.arguments[held:])
+            if symbol.result == BOOL and len(row) > held:
+                yield Record(self.compiler, row, (atom,), (), held, alone)
+                row = row[:held]
+            for keys in filter(None, (row[:held], row)):
+                alone = not roles.isdisjoint(v.sort for v in keys[held:])
+                keyed[keys, held] = Record(self.compiler, keys, (), (), held, alone)
         yield from keyed.values()
 
 
 def _row(symbol: Symbol, prefix: str) -> tuple[Var, ...]:
     return tuple(Var(f"{prefix}{i}", sort) for i, sort in enumerate(symbol.arguments))
-
-
-def cone(model: Model) -> list[Symbol]:
-    """Return the symbols on which the properties, assertions and guards depend, in their order."""
-    formulas = [TRUE, *(property_.formula for property_ in model.properties)]
-    for action in model.actions:
-        formulas += action.unfolded(action.guard, *(a.formula for a in action.assertions))
-        formulas += [content.formula for content in action.contents if content.value is None]
-    found = set[Symbol]().union(*map(symbols_of, formulas))
-    ghosts = (s for s in model.symbols if s.mutable and not (s.holder or s.is_history))
-    found.update(ghosts)
-    while True:
-        values = (
-            a.unfolded(u.value) for a in model.actions for u in a.updates if u.symbol in found
-        )
-        more = found.union(*(symbols_of(term) for terms in values for term in terms))
-        if more == found:
-            structural = {symbol for declaration in model.sorts for symbol in declaration.symbols}
-            return [symbol for symbol in model.symbols if symbol in found - structural]
-        found = more

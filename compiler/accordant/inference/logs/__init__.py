@@ -1,1 +1,1 @@
-"""Replicated logs in maps: their shape, their history variables, and candidate lemmas."""
+"""Replicated logs: recognition, the histories and lemmas of the proof, and candidates for maps."""

@@ -6,19 +6,16 @@ sampled step, so it is evaluated when a lemma asks for it.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from functools import cache
+from collections.abc import Sequence
+from functools import cache, partial
 from typing import Any
 
 from msgspec.structs import replace
 
 from accordant.inference.lemma import Lemma
+from accordant.inference.logs.histories import Bodies, expanded
 from accordant.inference.sampling.evidence import Evidence
-from accordant.model.forms import numbered, rename, transform
 from accordant.model.system import Model
-from accordant.model.term import Apply, Symbol, Term, Var
-
-Bodies = Mapping[Symbol, tuple[tuple[Var, ...], Term]]
 
 
 class DefiningEvidence(Evidence):
@@ -51,15 +48,7 @@ class DefiningEvidence(Evidence):
         return super().hunt(self._plain(lemma), effort)
 
     def _without_definitions(self, lemma: Lemma) -> Lemma:
-        fresh = numbered("d")
-
-        def expanded(atom: Apply) -> Term:
-            if atom.symbol not in self._definitions:
-                return atom
-            formals, body = self._definitions[atom.symbol]
-            given = dict(zip(formals, atom.arguments, strict=True))
-            return transform(rename(body, fresh, given), expanded)
-
-        words = (replace(p.word, term=transform(p.word.term, expanded)) for p in lemma.parts)
+        plain = partial(expanded, self._definitions)
+        words = (replace(part.word, term=plain(part.word.term)) for part in lemma.parts)
         parts = (replace(part, word=word) for part, word in zip(lemma.parts, words, strict=True))
         return Lemma(lemma.sorts, tuple(parts))

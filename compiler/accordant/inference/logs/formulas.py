@@ -4,24 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Generic, TypeVar
 
 from accordant.inference.denial.frames import constants
-from accordant.inference.denial.records import cone
-from accordant.inference.logs.histories import Histories
-from accordant.inference.logs.shape import Log, zero_of
+from accordant.inference.logs.histories import Histories, less, zero_of
+from accordant.inference.logs.log import OPEN, Log, read, some
+from accordant.inference.records import cone
 from accordant.model.system import Model
 from accordant.model.term import (
-    Apply,
+    INT,
     Term,
     Var,
     conjunction,
+    disjunction,
     equal,
     exists,
+    forall,
     negation,
 )
 
-OPEN = "open"
-"""How the names of those columns begin of which `some` says that they have a value."""
+_Log_co = TypeVar("_Log_co", bound=Log, covariant=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,72 +35,82 @@ class Family:
     guards: tuple[Term, ...] = ()
 
 
-def some(formula: Term, row: Sequence[Term]) -> Term:
-    """Return a formula with the open columns of a row quantified."""
-    return exists((v for v in row if isinstance(v, Var) and v.name.startswith(OPEN)), formula)
+class Formulas(Generic[_Log_co]):
+    """Makes the formulas about one `log`. `epochs` and `indexes` are its sorts.
 
+    `variables` are a node, an epoch and two indexes.
+    """
 
-class Formulas:
-    """Makes the formulas about one `log`. `epochs` and `indexes` are its sorts."""
+    def __init__(self, log: _Log_co, histories: Histories) -> None:
+        self.log, self.histories, self.symbols = log, histories, cone(histories.model)
+        self.role, self.epochs, self.indexes = log.node.sort, log.epoch.result, log.indexes
+        self.zero, indexes = zero_of(self.model, self.epochs), (Var(x, log.indexes) for x in "ij")
+        self.variables = Var("s", self.role), Var("t", self.epochs), *indexes
 
-    def __init__(self, model: Model, log: Log, histories: Histories) -> None:
-        self.model, self.log, self.histories, self.symbols = model, log, histories, cone(model)
-        self.epochs, self.indexes = log.epoch.result, log.end.result
+    @property
+    def model(self) -> Model:
+        """The model with the histories."""
+        return self.histories.model
 
     def less(self, low: Term, high: Term) -> Term:
         """Return `low < high`."""
-        return Apply(self.model.orders[low.sort], (low, high))
+        return less(self.model, low, high)
 
     def at_most(self, low: Term, high: Term) -> Term:
         """Return `low <= high`."""
         return negation(self.less(high, low))
 
     def positive(self, value: Term) -> Term:
-        """Return `value != zero`."""
-        return negation(equal(value, zero_of(self.model, value.sort)))
+        """Return that a value is above zero."""
+        zero = zero_of(self.model, value.sort)
+        return self.less(zero, value) if value.sort == INT else negation(equal(value, zero))
+
+    def is_index(self, index: Term) -> Term:
+        """Return that an index is not before the first entry: a list has one at zero."""
+        zero = zero_of(self.model, index.sort)
+        return self.at_most(zero, index) if index.sort == INT else self.positive(index)
 
     def epoch(self, node: Term) -> Term:
         """Return the epoch of a node."""
-        return Apply(self.log.epoch, (node,))
-
-    def end(self, node: Term) -> Term:
-        """Return where the log of a node ends."""
-        return Apply(self.log.end, (node,))
-
-    def stored(self, node: Term, index: Term, name: str) -> tuple[Term, tuple[Term, ...]]:
-        """Return that a node's log has an entry at an index, and the entry."""
-        log = self.log
-        entry = log.entry(name) if log.entries.unique else (Apply(log.entries, (node, index)),)
-        return log.has(node, index, entry), entry
-
-    def has_own(self, node: Term, epoch: Term, index: Term) -> Term:
-        """Return that a node's log has an entry of an epoch at an index."""
-        entry = self.log.entry(OPEN, epoch)
-        return some(self.log.has(node, index, entry), entry)
+        return read(self.log.epoch, node)
 
     def had(self, epoch: Term, index: Term, entry: Sequence[Term]) -> Term:
         """Return that the log of an epoch's leader had an entry."""
-        return Apply(self.histories.had, (epoch, index, *entry))
+        return read(self.histories.had, epoch, index, *entry)
 
     def held(self, node: Term, epoch: Term, index: Term) -> Term:
         """Return that a node had an entry of an epoch while it was in that epoch."""
-        return Apply(self.histories.held, (node, epoch, index))
+        return read(self.histories.held, node, epoch, index)
 
     def led(self, node: Term, epoch: Term) -> Term:
         """Return that a node was the leader of an epoch."""
-        return Apply(self.histories.led, (node, epoch))
+        return read(self.histories.led, node, epoch)
 
     def reached(self, epoch: Term, index: Term | None = None) -> Term:
-        """Return that an epoch had a leader, and that its log was so long."""
-        return Apply(self.histories.reached, (epoch, index or zero_of(self.model, self.indexes)))
+        """Return that an epoch had a leader; with a history for it, that its log was so long."""
+        if (symbol := self.histories.reached) is not None:
+            return read(symbol, epoch, index or zero_of(self.model, self.indexes))
+        leader = Var("leader", self.role)
+        return disjunction((equal(epoch, self.zero), exists((leader,), self.led(leader, epoch))))
+
+    def elected(self, epoch: Term) -> Term:
+        """Return the premise that an epoch had a leader. It may have a free variable for that."""
+        leader = Var("leader", self.role)
+        return self.reached(epoch) if self.histories.reached else self.led(leader, epoch)
 
     def certified(self, epoch: Term, index: Term) -> Term:
         """Return that a quorum has held an entry in its epoch."""
-        return Apply(self.histories.certified, (epoch, index))
+        return read(self.histories.certified, epoch, index)
 
     def possible(self, epoch: Term, index: Term) -> Term:
         """Return that a quorum has held an entry in its epoch, or still can."""
-        return negation(Apply(self.histories.lost, (epoch, index)))
+        return negation(read(self.histories.lost, epoch, index))
+
+    def blocking(self, member: Var, holds: Term) -> Term:
+        """Return that a formula holds of a member of every quorum."""
+        q = Var("q", self.log.quorum.sort)
+        inside = read(self.log.quorum.member, member, q)
+        return forall((q,), exists((member,), conjunction((inside, holds))))
 
     def committed(self, by: Term | None, index: Term, entry: Sequence[Term]) -> Term:
         """Return that an entry is committed in an epoch up to `by`."""
@@ -106,25 +118,29 @@ class Formulas:
             return self.covered(by, index, entry)
         ever = Var("ever", self.epochs)
         if self.histories.finite and by is not None:
-            row = Apply(symbol, (ever, index, *entry))
+            row = read(symbol, ever, index, *entry)
             return exists((ever,), conjunction((row, self.at_most(ever, by))))
-        return exists((ever,) * (by is None), Apply(symbol, (by or ever, index, *entry)))
+        return exists((ever,) * (by is None), read(symbol, by or ever, index, *entry))
 
     def covered(self, by: Term | None, index: Term, entry: Sequence[Term]) -> Term:
-        """Return that a quorum has held an entry, or one after it, in an epoch up to `by`."""
+        """Return that a quorum has held an entry, or one after it, in an epoch up to `by`.
+
+        Where entries carry no epoch, a node holds those of earlier epochs too.
+        """
         epoch, later = Var("epoch", self.epochs), Var("later", self.indexes)
-        parts = (
-            self.had(epoch, index, entry),
-            self.certified(epoch, later),
-            self.at_most(index, later),
-            *(() if by is None else (self.at_most(epoch, by),)),
-        )
+        parts = [self.had(epoch, index, entry), *(() if by is None else (self.at_most(epoch, by),))]
+        if not isinstance(self.log.stamp, int):
+            return exists((epoch,), conjunction((*parts, self.certified(epoch, index))))
+        parts += self.certified(epoch, later), self.at_most(index, later)
+        if self.indexes == INT:  # a pattern for `later`, which else occurs only under quantifiers
+            own = self.log.entry(OPEN, epoch)
+            parts.append(some(self.had(epoch, later, own), own))
         return exists((epoch, later), conjunction(parts))
 
     def scalars(self, node: Term) -> list[Term]:
         """Return the variables of a node that have no keys."""
         symbols = (s for s in self.symbols if s.holder and s.arguments == (node.sort,))
-        return [Apply(symbol, (node,)) for symbol in symbols if symbol.kind != "phase"]
+        return [read(symbol, node) for symbol in symbols if symbol.kind != "phase"]
 
     def tests(self, values: Sequence[Term]) -> tuple[Term, ...]:
         """Return the tests of Booleans and of members of enums, the weaker ones first."""

@@ -10,7 +10,9 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import permutations, product
 
 from accordant.inference.denial.acknowledgements import tallies
-from accordant.inference.logs.formulas import OPEN, Family, Formulas, some
+from accordant.inference.logs.formulas import Family, Formulas
+from accordant.inference.logs.log import OPEN, some
+from accordant.inference.logs.maps import MapLog
 from accordant.inference.logs.places import Place
 from accordant.model.forms import replace
 from accordant.model.term import (
@@ -36,7 +38,7 @@ class Meanings:
 
     def __init__(
         self,
-        f: Formulas,
+        f: Formulas[MapLog],
         place: Place,
         holds: Callable[[Family], bool],
         offer: Callable[[Family], bool],
@@ -53,7 +55,8 @@ class Meanings:
         f, place = self._f, self._place
         if place.premises and self._keep(Family(place.premises, FALSE)):
             return
-        indexes = [i for i in place.of(f.indexes) if place.node is None or i != f.end(place.node)]
+        end = place.node and Apply(self._log.end, (place.node,))
+        indexes = [index for index in place.of(f.indexes) if index != end]
         for epoch in self._epochs[:1]:
             started = epoch in place.values and place.symbol and self._offer(f.reached(epoch))
             leaders = [n for n in self._nodes if not place.node and self._offer(f.led(n, epoch))]
@@ -130,7 +133,7 @@ class Meanings:
             self._created(more, stamp, index)
         if (node := self._place.node) is not None and node in self._nodes:
             for stamp in self._place.of(f.epochs) if self._place.symbol else others:
-                self._offer(f.has_own(node, stamp, index), guards=real)
+                self._offer(self._log.has_own(node, stamp, index), guards=real)
             return
         for stamp in () if stamps and by_leader else others:
             had(stamp, stamp)
@@ -139,7 +142,7 @@ class Meanings:
             for node in () if by_leader else self._nodes[:1]:
                 current, waits = equal(epoch, f.epoch(node)), negation(f.reached(epoch))
                 guards = (*real, *f.states(node), waits)
-                self._offer(f.has_own(node, stamp, index), *more, current, guards=guards)
+                self._offer(self._log.has_own(node, stamp, index), *more, current, guards=guards)
 
     def _contents(self, stamp: Term, index: Term) -> Iterator[list[Term]]:
         """Yield for each further map of the log what the place may say of its entry."""
@@ -190,19 +193,17 @@ class Meanings:
     def _stored(self, node: Term, index: Term) -> None:
         """The place is an index in the node's log, up to which that may be committed, or from which
         on it has entries of the node's own epoch."""
-        f, k = self._f, Var("k", self._f.indexes)
+        f, k, end = self._f, Var("k", self._f.indexes), Apply(self._log.end, (node,))
         if self._place.symbol is None:
-            has, entry = f.stored(node, k, "e")
+            has, entry = self._log.stored(node, k, "e")
             self._offer(equal(entry[self._log.stamp], f.epoch(node)), has, f.at_most(index, k))
         successor, before = f.model.counters.get(f.indexes), Var("before", f.indexes)
         if successor is not None and not self._holds(
-            Family(self._place.premises, f.at_most(index, f.end(node)))
+            Family(self._place.premises, f.at_most(index, end))
         ):
-            self._offer(f.at_most(before, f.end(node)), Apply(successor, (before, index)))
-        if self._offer(f.at_most(index, f.end(node))) and self._place.symbol not in tallies(
-            f.model
-        ):
-            has, entry = f.stored(node, k, "e")
+            self._offer(f.at_most(before, end), Apply(successor, (before, index)))
+        if self._offer(f.at_most(index, end)) and self._place.symbol not in tallies(f.model):
+            has, entry = self._log.stored(node, k, "e")
             committed = f.committed(f.epoch(node), k, entry)
             self._offer(committed, self._log.within(k, index), has, guards=(f.positive(k),))
 
@@ -244,7 +245,7 @@ class Meanings:
         for candidate in (node for node in self._nodes if node not in voters and not indexes):
             premises = equal(epoch, f.epoch(candidate)), *held, *earlier
             guards = (*f.states(candidate), negation(f.reached(epoch)))
-            self._offer(f.has_own(candidate, t, k), *premises, guards=guards)
+            self._offer(self._log.has_own(candidate, t, k), *premises, guards=guards)
             if place.node is None:
                 fixed = {*voters, epoch, *place.of(BOOL)}
                 others = {v: Var(f"other {n}", v.sort) for n, v in enumerate(place.values)}

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from itertools import chain, product
 
 from accordant.inference.logs.formulas import Formulas
-from accordant.inference.shapes import argument_shapes, cases_of
-from accordant.model.forms import replace
-from accordant.model.system import Model
-from accordant.model.term import BOOL, FALSE, TRUE, Apply, Sort, Symbol, Term, Var
+from accordant.inference.logs.maps import MapLog
+from accordant.inference.records import records
+from accordant.model.term import BOOL, Sort, Symbol, Term, Var
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +29,7 @@ class Place:
         return [value for value in self.values if value.sort == sort]
 
 
-def places(f: Formulas) -> Iterator[Place]:
+def places(f: Formulas[MapLog]) -> Iterator[Place]:
     """Yield the nodes, the entries of their maps and sets, the messages and the outputs.
 
     A node that keeps no log itself may keep the position of another's in its other variables.
@@ -40,33 +38,14 @@ def places(f: Formulas) -> Iterator[Place]:
     for role in dict.fromkeys(action.node.sort for action in f.model.actions):
         node = Var("node", role)
         yield Place(None, (), (node, *f.scalars(node)), f.states(node), node)
-    for symbol in f.symbols:
-        if not symbol.mutable or symbol in own or symbol.kind == "requested":
-            continue
-        for row in _rows(f.model, symbol):
-            atom, free = Apply(symbol, row), tuple(x for x in row if isinstance(x, Var))
-            premises = (atom,) if symbol.result == BOOL else ()
-            values: tuple[Term, ...] = free if premises else (*free, atom)
-            if not symbol.holder:
-                yield Place(symbol, premises, values, f.tests(free))
-            elif len(row) > 1:
-                more = f.scalars(row[0]) if row[0].sort != f.log.node.sort else []
-                yield Place(symbol, premises, (*values, *more), f.states(row[0]), row[0])
-
-
-def _rows(model: Model, symbol: Symbol) -> list[tuple[Term, ...]]:
-    """Return a row of variables for each case of the options and unions in a symbol."""
-    row = tuple(Var(f"field{i}", sort) for i, sort in enumerate(symbol.arguments))
-    if (shape := argument_shapes(model).get(symbol)) is not None:
-        return cases_of(shape, row)
-    fields: list[list[tuple[tuple[Term, Term], ...]]] = []
-    for signature in (*model.messages, *model.outputs):
-        for history in (one for one in signature.histories if one.symbol == symbol):
-            for field, tag, payload in signature.split(history, row):
-                values = cases_of(field.shape, payload) if payload else [()]
-                if not isinstance(tag, bool):
-                    values = [*((TRUE, *value) for value in values), (FALSE, *field.blanks)]
-                    payload = (tag, *payload)
-                fields.append([tuple(zip(payload, value, strict=True)) for value in values])
-    cases = (dict(chain(*case)) for case in product(*fields))
-    return [tuple(replace(column, case) for column in row) for case in cases]
+    symbols = (symbol for symbol in f.symbols if symbol not in own and symbol.kind != "requested")
+    for atom in records(f.model, symbols, lambda i, sort: Var(f"field{i}", sort)):
+        symbol, row = atom.symbol, atom.arguments
+        free = tuple(column for column in row if isinstance(column, Var))
+        premises = (atom,) if symbol.result == BOOL else ()
+        values: tuple[Term, ...] = free if premises else (*free, atom)
+        if not symbol.holder:
+            yield Place(symbol, premises, values, f.tests(free))
+        elif len(row) > 1:
+            more = f.scalars(row[0]) if row[0].sort != f.log.node.sort else []
+            yield Place(symbol, premises, (*values, *more), f.states(row[0]), row[0])

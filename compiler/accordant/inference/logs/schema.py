@@ -21,9 +21,9 @@ from accordant.inference.lemma import Lemma
 from accordant.inference.logs.basics import basics, recorded
 from accordant.inference.logs.formulas import Family, Formulas
 from accordant.inference.logs.histories import Histories
+from accordant.inference.logs.maps import MapLog
 from accordant.inference.logs.meanings import Meanings
 from accordant.inference.logs.places import Place, places
-from accordant.inference.logs.shape import Log
 from accordant.inference.logs.slices import slices
 from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
 from accordant.inference.sampling.evidence import Evidence
@@ -38,12 +38,12 @@ class Schema:
     """`slices`: the parts of the bounded language that supply the rest, the smallest first."""
 
     def __init__(
-        self, evidence: Evidence, log: Log, histories: Histories, deadline: Deadline
+        self, evidence: Evidence, log: MapLog, histories: Histories, deadline: Deadline
     ) -> None:
         self._evidence, self._model, self._deadline = evidence, histories.model, deadline
         self.histories = histories
         self._phrases = Phrases(self._model)
-        self._formulas = Formulas(self._model, log, histories)
+        self._formulas = Formulas(log, histories)
         self.slices = slices(self._model, log, histories)
         self._compiled = cache(_compiled)
         self._found: dict[Family, list[Lemma]] = {}

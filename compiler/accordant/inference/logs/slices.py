@@ -5,12 +5,12 @@ from __future__ import annotations
 from accordant.inference.denial.acknowledgements import tallies
 from accordant.inference.denial.records import WHOLE, Slice
 from accordant.inference.logs.histories import Histories
-from accordant.inference.logs.shape import Log
+from accordant.inference.logs.maps import MapLog
 from accordant.model.system import Model
 from accordant.model.term import Symbol, symbols_of
 
 
-def slices(model: Model, log: Log, histories: Histories) -> list[Slice]:
+def slices(model: Model, log: MapLog, histories: Histories) -> list[Slice]:
     """Return the election, what one record says by itself, all but the log, and all."""
     own = {*log.symbols, *histories.bodies} - {histories.led}
     election, index = _election(model, log, histories), log.end.result
@@ -18,7 +18,7 @@ def slices(model: Model, log: Log, histories: Histories) -> list[Slice]:
     return [Slice({*own, *others, index}), Slice(own, joins=False), Slice(own), WHOLE]
 
 
-def _election(model: Model, log: Log, histories: Histories) -> set[Symbol]:
+def _election(model: Model, log: MapLog, histories: Histories) -> set[Symbol]:
     """Return what decides that a node becomes leader, and what decides that, without indexes.
 
     Nearly all steps change a node's state and epoch, so only messages and tallies are followed.

@@ -19,10 +19,10 @@ from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.operations import rank
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
-from accordant.inference.atoms.histories import cases, places
 from accordant.inference.numeric.table import Table
 from accordant.inference.numeric.templates import Template, Templates
-from accordant.inference.shapes import argument_shapes, cases_of, stored_parts
+from accordant.inference.records import records
+from accordant.inference.shapes import argument_shapes, stored_parts
 from accordant.model.layout import StoredVariant, leaves
 from accordant.model.term import BOOL, INT, TRUE, ZERO, Apply, Equal, Not, Sort, Term, Truth, Var
 
@@ -37,9 +37,6 @@ _COLUMNS = 48
 
 _WHOLES = 8
 """The most lists and maps of a frame."""
-
-_CASES = 32
-"""The most combinations of the cases of the options and unions of one history."""
 
 
 @lru_cache(maxsize=1 << 14)
@@ -131,24 +128,14 @@ def sources(templates: Templates, *, every: bool = False) -> Iterator[Apply]:
 
     With `every`, yield instead those of all variables that are relations.
     """
-    model, atoms = templates.model, []
-    for signature in (*model.messages, *model.requests, *model.outputs):
-        for history in signature.histories:
-            row = places(signature, history)
-            for case in islice(cases(signature, row, range(len(row))), _CASES):
-                atoms.append(Apply(history.symbol, sum(case, ())))
-    shapes = argument_shapes(model)
+    model, shapes = templates.model, argument_shapes(templates.model)
+    signatures = (*model.messages, *model.requests, *model.outputs)
+    symbols = [history.symbol for signature in signatures for history in signature.histories]
     for symbol in model.symbols:
         computed = not templates.computed.isdisjoint(symbol.arguments)
         wanted = symbol.result == BOOL if every else computed and symbol.result in (BOOL, INT)
-        if symbol.kind == "variable" and wanted:
-            columns = templates.atom(symbol).arguments
-            atoms += (
-                (Apply(symbol, case) for case in cases_of(shapes[symbol], columns))
-                if symbol in shapes
-                else ()
-            )
-    for source in atoms:
+        symbols += [symbol] * (symbol.kind == "variable" and wanted and symbol in shapes)
+    for source in records(model, symbols, lambda i, sort: Var(f"y{i}", sort)):
         counts, arguments = Counter[Sort](), list[Term]()
         for argument in source.arguments:
             sort = argument.sort

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 
-from accordant.deadline import Deadline
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
@@ -12,9 +11,7 @@ from accordant.inference.numeric.frames import Samples
 from accordant.inference.numeric.houdini import Houdini
 from accordant.inference.numeric.lengths import Lengths
 from accordant.inference.numeric.mining import Miner
-from accordant.inference.numeric.templates import Templates
 from accordant.inference.numeric.timed import TimedMiner
-from accordant.inference.numeric.walks import Walks
 from accordant.inference.search.cti import Claim
 from accordant.model.forms import rebuild
 from accordant.model.system import Assertion, Model
@@ -31,10 +28,6 @@ from accordant.model.term import (
     implication,
     negation,
 )
-from accordant.modelcheck.scope import Scope
-
-_WALKS = 200
-"""The random executions that supply the samples."""
 
 
 class NumericSearch:
@@ -46,39 +39,22 @@ class NumericSearch:
 
     def __init__(
         self,
-        model: Model,
-        scope: Scope,
-        seed: int,
-        deadline: Deadline,
+        houdini: Houdini,
+        samples: Samples,
         log: Callable[[str], None],
         argument_of: Callable[[Model], Mapping[Claim, Sequence[Claim]]],
         mined: list[Lemma],
     ) -> None:
-        self._model, self._scope, self._seed = model, scope, seed
-        self._deadline, self._log, self._argument_of = deadline, log, argument_of
-        self._templates = Templates(model)
+        self.houdini, self._samples, self._deadline = houdini, samples, houdini.deadline
+        self._templates, self._model = samples.templates, samples.templates.model
+        self._log, self._argument_of = log, argument_of
         self._candidates: list[Candidate] = []
         self._mined = mined
         self._goals: set[Claim] = set()
-        self.houdini = Houdini(model, deadline)
 
-    def run(self, *, whole: bool = False) -> None:
-        """Prove as many claims as the candidates allow. Raises `OutOfTime`.
-
-        `whole`: only a proof of all claims is of use, so it ends if a sample violates one.
-        """
-        houdini, model = self.houdini, self._model
-        self._log(f"looking at states with {self._scope.describe(model)}, and more")
-        walks = Walks(model, self._scope, self._templates.literals, self._seed)
-        count = _WALKS if model.clocks is None else 2 * _WALKS  # leases expire in most of them
-        states = walks.states(count, self._deadline)
-        houdini.false = {
-            c for c in houdini.wanted if not isinstance(c, Lemma) and c.name in walks.broken
-        }
-        houdini.dropped = dict.fromkeys(houdini.false)
-        if houdini.false and (whole or houdini.false.issuperset(houdini.wanted)):
-            return
-        samples = Samples(self._templates, states, self._seed)
+    def run(self) -> None:
+        """Prove as many claims as the candidates allow. Raises `OutOfTime`."""
+        samples, model = self._samples, self._model
         miner, about_time = Miner(samples, self._deadline), list[Candidate]()
         timed = None if model.clocks is None else TimedMiner(samples, self._deadline)
         for level in (PLAIN, GUARDED):

@@ -7,14 +7,33 @@ from collections.abc import Sequence
 from accordant.inference.declaration import Declaration
 from accordant.inference.printing.declare import folded
 from accordant.inference.printing.formulas import Phrases, name_variables
-from accordant.model.term import Term, Var
+from accordant.inference.printing.values import Projection, Values
+from accordant.model.layout import Flat, Leaf, leaves
+from accordant.model.term import Sort, Term, Var
 
 
 def history_declaration(
-    phrases: Phrases, name: str, formals: Sequence[Var], body: Term, comment: str
+    phrases: Phrases,
+    name: str,
+    formals: Sequence[Var],
+    body: Term,
+    comment: str,
+    shapes: Sequence[Flat] | None = None,
+    keyword: str = "history",
 ) -> Declaration:
-    """Return the declaration of a history. Raises `Unsayable`."""
-    names = name_variables(formals, phrases.reserved)
-    parameters = ", ".join(phrases.declared([formal], names) for formal in formals)
-    formula = folded(f"    {phrases.say(body, names)}")
-    return Declaration(name, f"# {comment}\nhistory {name}({parameters}):\n{formula}\n")
+    """Return a declaration whose parameters have some `shapes`, or one formal each.
+
+    Raises `Unsayable`.
+    """
+    shapes = shapes or [Leaf(formal.sort) for formal in formals]
+    types = map(Values(phrases.model, str).type_text, shapes)
+    wholes = [Var(str(number), Sort(text)) for number, text in enumerate(types)]
+    called = name_variables(wholes, phrases.reserved)
+    columns = (
+        called[whole] if isinstance(shape, Leaf) else Projection(called[whole], shape, position)
+        for whole, shape in zip(wholes, shapes, strict=True)
+        for position in range(len(leaves(shape)))
+    )
+    parameters = ", ".join(f"{called[whole]}: {whole.sort}" for whole in wholes)
+    formula = folded(f"    {phrases.say(body, dict(zip(formals, columns, strict=True)))}")
+    return Declaration(name, f"# {comment}\n{keyword} {name}({parameters}):\n{formula}\n")

@@ -1,1 +1,1 @@
-"""Inference for protocols with an election and a log that is a list."""
+"""The search for a proof about a replicated log that is a list; see `logs` for the proof."""

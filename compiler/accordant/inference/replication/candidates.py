@@ -10,12 +10,13 @@ from itertools import combinations, product
 
 from accordant.deadline import Deadline
 from accordant.finite.compiled import Compiled
+from accordant.finite.evaluate import evaluate
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
+from accordant.inference.logs.proof import steps
 from accordant.inference.numeric.frames import row_rank
-from accordant.inference.replication.notions import Notions
+from accordant.inference.replication.conclusions import Conclusion, Conclusions, contents
 from accordant.inference.replication.records import Record, Records
-from accordant.inference.replication.schema import Conclusion, Schema, core
 from accordant.model.forms import numbered, rename
 from accordant.model.term import (
     FALSE,
@@ -51,7 +52,7 @@ class Candidate:
     layer: int
     rank: int
     written: Term
-    notions: Notions = field(repr=False)
+    f: Records = field(repr=False)
     about: frozenset[Symbol] = frozenset()
     stronger: list[Candidate] = field(default_factory=list, repr=False)
     is_core: bool = False
@@ -60,7 +61,7 @@ class Candidate:
     @cached_property
     def formula(self) -> Term:
         """The lemma in the terms of the model."""
-        return rename(self.notions.expanded(self.written), numbered("v"), {})
+        return rename(self.f.expanded(self.written), numbered("v"), {})
 
     @cached_property
     def price(self) -> tuple[int, int]:
@@ -95,14 +96,12 @@ class _Trial:
 class _Sheet:
     """Tests the conclusions about one record under all of its guards."""
 
-    def __init__(
-        self, notions: Notions, records: Records, record: Record, known: dict[Term, Candidate]
-    ) -> None:
+    def __init__(self, f: Records, record: Record, known: dict[Term, Candidate]) -> None:
         """`known` has the candidates of all records, since a row is in several of them."""
-        self._notions, self._record, self._known = notions, record, known
-        self._plain = records.plain
+        self._f, self._record, self._known = f, record, known
+        self._plain = f.plain
         self._extent = cache(self._extent_of)
-        self._machine = machine(notions.model)
+        self._machine = machine(f.model)
         joins, conditions = record.joins, record.conditions
         some = [
             c
@@ -119,12 +118,12 @@ class _Sheet:
         """The guards that hold, for each combination of true literals that has occurred."""
         self.chains = [
             (conclusion, [*map(self._trial, conclusion.formulas)])
-            for conclusion in Schema(notions, records, record).conclusions()
+            for conclusion in Conclusions(f, record).every()
         ]
         self._open = [trial for _, chain in self.chains for trial in chain if trial.valid]
 
     def _compile(self, formula: Term) -> Compiled:
-        return self._machine.compile(self._notions.expanded(formula), self._record.variables)
+        return self._machine.compile(self._f.expanded(formula), self._record.variables)
 
     def _trial(self, formula: Term) -> _Trial:
         variables: Sequence[Var] = ()
@@ -173,6 +172,10 @@ class _Sheet:
         partial: list[dict[Term, Value]] = [{}]
         for atom in self._record.rows:
             table = sorted(state.relations[atom.symbol], key=row_rank)
+            for column, term in enumerate(atom.arguments):
+                if not isinstance(term, Var):  # a tag or a blank
+                    value = evaluate(term, state, {})
+                    table = [row for row in table if row[column] == value]
             partial = [
                 {**known, **dict(zip(atom.arguments, row, strict=True))}
                 for known in partial[-8 * _ROWS :]
@@ -237,11 +240,23 @@ class _Sheet:
             conclusion.layer,
             conclusion.rank + (len(guard) > 2),
             written,
-            self._notions,
+            self._f,
             frozenset(row.symbol for row in record.rows),
             stronger,
         )
         return self._known.setdefault(rename(written, numbered("v"), {}), new)
+
+
+def _core(f: Records) -> Iterator[Candidate]:
+    """Yield the lemmas about the log and its history alone, without their guards and with them."""
+    for name, layer, family in (*steps(f), *contents(f)):
+        stronger: list[Candidate] = []
+        for guards in dict.fromkeys(((), family.guards)):
+            body = implication(conjunction((*family.premises, *guards)), family.conclusion)
+            free = (v for v in subterms(body) if isinstance(v, Var) and v in free_variables(body))
+            written = forall(dict.fromkeys(free), body)
+            stronger = [Candidate(name, layer, 0, written, f, stronger=stronger, is_core=True)]
+            yield from stronger
 
 
 def _reads_state(formula: Term) -> bool:
@@ -249,8 +264,7 @@ def _reads_state(formula: Term) -> bool:
 
 
 def candidates(
-    notions: Notions,
-    records: Records,
+    f: Records,
     states: Sequence[Structure],
     seed: int,
     deadline: Deadline,
@@ -258,16 +272,15 @@ def candidates(
     """Return the lemmas that hold in some states. Raises `OutOfTime`."""
     chance = random.Random(seed)
     known: dict[Term, Candidate] = {}
-    sheets = [_Sheet(notions, records, record, known) for record in records.every()]
-    found = [
-        Candidate(name, layer, 0, f, notions, is_core=True)
-        for name, layer, f in core(notions, records)
-    ]
-    tests = {one: machine(notions.model).compile(one.formula) for one in found}
+    sheets = [_Sheet(f, record, known) for record in f.every()]
+    found = [*_core(f)]
+    tests = {one: machine(f.model).compile(one.formula) for one in found}
     for state in states:
         deadline.check()
         tests = {one: holds for one, holds in tests.items() if holds(state)}
         for sheet in sheets:
             sheet.look_at(state, chance)
     more = (c for sheet in sheets for chain in sheet.chains for c in sheet.candidates(*chain))
+    for one in found:
+        one.dropped = one not in tests
     return [*tests, *dict.fromkeys(more)]

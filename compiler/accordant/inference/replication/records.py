@@ -8,15 +8,23 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import count
 
 from msgspec.structs import replace
 
 from accordant.finite.sweeps import ghosts
+from accordant.inference.logs.formulas import Formulas
+from accordant.inference.logs.histories import Histories, expanded
+from accordant.inference.logs.lists import ListLog, element
+from accordant.inference.logs.log import read, unfolded, variables_of
+from accordant.inference.logs.shape import about_node
 from accordant.inference.numeric.classes import RESULT, Classes
 from accordant.inference.printing.names import snake
-from accordant.inference.replication.notions import Notions
-from accordant.inference.replication.shape import about_node, read, unfolded, variables_of
-from accordant.model.layout import History, SignatureLayout
+from accordant.inference.records import Split, fields, records
+from accordant.inference.shapes import tag_sorts
+from accordant.model.forms import instantiate
+from accordant.model.sorts import ListSort
+from accordant.model.system import Action, Model, Received
 from accordant.model.term import (
     BOOL,
     INT,
@@ -24,12 +32,16 @@ from accordant.model.term import (
     Apply,
     Element,
     Equal,
+    Sort,
     Symbol,
     Term,
     Var,
     conjunction,
     equal,
+    exists,
+    free_variables,
     negation,
+    subterms,
 )
 
 
@@ -52,50 +64,84 @@ class Record:
     """Conditions that relate the rows to the node or to each other. They do not count."""
 
 
-class Records:
-    """The records of one protocol."""
+class Records(Formulas[ListLog]):
+    """The records of one protocol, and formulas with new variables about them."""
 
-    def __init__(self, notions: Notions) -> None:
-        self._notions, self._model = notions, notions.model
-        self.node = notions.shape.node
-        steps = replace(self._model, initial=())  # where unrelated columns have equal names
-        self._classes = Classes(steps) if notions.epochs == INT else None
+    def __init__(self, model: Model, log: ListLog) -> None:
+        super().__init__(log, Histories(model, log))
+        self._numbers = count()
+        self.lists = {d.sort: d.element for d in model.sorts_of(ListSort)}
+        """The elements of each sort of lists."""
+        counts = [*_counted(self.model, self.role)]
+        self.counted = [*dict.fromkeys(message for _, message in counts)]
+        """The messages whose senders are counted: votes and acknowledgements."""
+        electing = [message for action, message in counts if self.histories.led in action.changed]
+        self.votes = [*map(self._vote, dict.fromkeys(electing or self.counted))]
+        """Relations that say who has voted for whom in which epoch."""
+        self.node = Var("n", self.role)
+        self._leads = instantiate(log.leads, {log.node: self.node})
+        steps = replace(self.model, initial=())  # where unrelated columns have equal names
+        self._classes = Classes(steps) if self.epochs == INT else None
         self._columns: dict[Term, tuple[Symbol, int]] = {}
-        self.stored = tuple(read(s, self.node) for s in variables_of(self._model, notions.role))
-        self.tests = (*self.flags(self.stored), *self._comparisons())
+        self.stored = tuple(read(s, self.node) for s in variables_of(self.model, self.role))
+        self.literals = (*self.flags(self.stored), *self._comparisons())
         """The literals about the node."""
         guards = tuple(self._guards())
-        self.plain = {*guards, *(test for test in self.tests if _is_state(test))}
+        self.plain = {*guards, *(test for test in self.literals if _is_state(test))}
         """The conditions on the node that are likely to matter."""
-        self._conditions = tuple(
-            dict.fromkeys((*self.tests, negation(notions.shape.leads), *guards))
-        )
+        self._conditions = tuple(dict.fromkeys((*self.literals, negation(self._leads), *guards)))
+
+    def _vote(self, message: Symbol) -> Symbol:
+        """Return a message, or a history without its payload, which would need witnesses."""
+        row = [self.variable(sort) for sort in message.arguments]
+        first = [variable for variable in row if variable.sort == self.epochs][:1]
+        kept = [v for v in row if v in first or v.sort in (self.role, BOOL, *self.model.enums)]
+        if kept == row or not tag_sorts(self.model).isdisjoint(message.arguments):
+            return message
+        body = exists([v for v in row if v not in kept], read(message, *row))
+        comment = "Such a vote has been sent."
+        return self.histories.add(f"sent_{snake(message.declared)}", kept, body, comment)
+
+    def variable(self, sort: Sort = INT) -> Var:
+        """Return a new variable."""
+        return Var(f"x {next(self._numbers)}", sort)
+
+    def entry(self, epoch: Term | None = None) -> tuple[Term, ...]:
+        """Return new variables for an entry; if entries carry an epoch, it is the given one."""
+        return self.log.entry(f" {next(self._numbers)} ", epoch)
+
+    def element(self, whole: Term, index: Term) -> tuple[Term, ...]:
+        """Return the columns of an element of a list."""
+        return element(self.lists[whole.sort], whole, index)
+
+    def expanded(self, formula: Term) -> Term:
+        """Return a formula without abbreviations and definitions."""
+        return expanded(self.histories.monotone, self.log.meaning(formula))
 
     def is_epoch(self, term: Term) -> bool:
         """Whether a term is an epoch. Integers are told apart by what they are compared with."""
         if self._classes is None or term.sort != INT:
-            return term.sort == self._notions.epochs
+            return term.sort == self.epochs
         place = (term.symbol, RESULT) if isinstance(term, Apply) else self._columns.get(term)
-        return self._classes.find(place) == self._classes.find((self._notions.shape.epoch, RESULT))
+        return self._classes.find(place) == self._classes.find((self.log.epoch, RESULT))
 
     def every(self) -> Iterator[Record]:
         """Yield all records; the node comes first."""
-        notions, model, node = self._notions, self._model, self.node
+        model, node = self.model, self.node
         yield Record("node", (node,), (), self.stored, node, node, self._conditions)
         yield self._tally()
-        for symbol in (
-            notions.led,
-            notions.held,
-            *(s for s in notions.votes if s in notions.named),
-        ):
+        votes = (symbol for symbol in self.votes if symbol in self.histories.bodies)
+        for symbol in (self.histories.led, self.histories.held, *votes):
             yield from self._with_nodes(symbol.name, self.row(symbol))
         for signature in (*model.messages, *model.outputs):
-            for history in () if signature.tagged else signature.histories:
-                row = self._message(signature, history)
-                yield from self._with_nodes(snake(signature.name), row, history.receiver is None)
+            for history in signature.histories:
+                for row in self._rows(history.symbol, "fields"):
+                    yield from self._with_nodes(
+                        snake(signature.name), row, history.receiver is None
+                    )
         hidden = ghosts(model)
         for symbol in model.symbols:
-            own = symbol.holder == notions.role.name and symbol.mutable and symbol not in hidden
+            own = symbol.holder == self.role.name and symbol.mutable and symbol not in hidden
             if own and symbol.result == BOOL and symbol.arguments[1:] not in ((), (node.sort,)):
                 row = read(symbol, node, *self.row(symbol).arguments[1:])
                 others = new_nodes(row, node)
@@ -104,33 +150,29 @@ class Records:
 
     def row(self, symbol: Symbol) -> Apply:
         """Return a relation applied to new variables."""
-        for signature in (*self._model.messages, *self._model.requests):
-            for history in (h for h in signature.histories if h.symbol == symbol):
-                return self._message(signature, history)
-        return self._noted(read(symbol, *(self._notions.variable("", s) for s in symbol.arguments)))
+        return next(self._rows(symbol, ""))
 
-    def _message(self, signature: SignatureLayout, history: History) -> Apply:
-        notions, sorts = self._notions, history.symbol.arguments
-        columns = [notions.variable("", sort) for sort in sorts]
-        for field, _, places in signature.split(history, range(len(sorts))):
-            for place, column in zip(places, notions.fresh(field.shape, field.name), strict=False):
-                columns[place] = column
-        return self._noted(read(history.symbol, *columns))
-
-    def _noted(self, row: Apply) -> Apply:
-        self._columns |= {term: (row.symbol, i) for i, term in enumerate(row.arguments)}
-        return row
+    def _rows(self, symbol: Symbol, split: Split) -> Iterator[Apply]:
+        columns = tuple(map(self.variable, symbol.arguments))
+        for field, _, own in fields(self.model, symbol, columns):
+            self.log.noted(field.shape, own)
+        self._columns |= {term: (symbol, i) for i, term in enumerate(columns)}
+        return records(self.model, [symbol], lambda i, _: columns[i], split)
 
     def _tally(self) -> Record:
-        node, other = self.node, self._notions.variable("r", self.node.sort)
-        noted = [read(s, node, other) for s in variables_of(self._model, node.sort, node.sort)]
+        node, other = self.node, self.variable(self.node.sort)
+        noted = [read(s, node, other) for s in variables_of(self.model, node.sort, node.sort)]
         members = tuple(term for term in noted if term.sort == BOOL and not term.symbol.unique)
         own: tuple[Term, ...] = (other, *(term for term in noted if term.sort != BOOL))
         conditions = (*self._conditions, negation(equal(other, node)), *self.flags(own))
         return Record("tally", (node, other), (), own, node, other, conditions, members)
 
     def _with_nodes(self, name: str, row: Apply, broadcast: bool = False) -> Iterator[Record]:
-        places = [i for i, term in enumerate(row.arguments) if term.sort == self.node.sort]
+        places = [
+            i
+            for i, term in enumerate(row.arguments)
+            if term.sort == self.node.sort and isinstance(term, Var)
+        ]
         for place in places:
             own = read(row.symbol, *row.arguments[:place], self.node, *row.arguments[place + 1 :])
             yield self._record(name, own, self.node, _sender(own, self.node))
@@ -141,60 +183,48 @@ class Records:
 
     def _record(self, name: str, row: Apply, node: Var | None, member: Var | None) -> Record:
         variables = tuple(v for v in dict.fromkeys((*row.arguments, node)) if isinstance(v, Var))
-        own = tuple(term for term in row.arguments if term != node)
+        own = tuple(term for term in row.arguments if term != node and isinstance(term, Var))
         conditions, joins = [*self.flags(own)], list[Term]()
         if node is not None:
-            passive = (
-                row.symbol.is_history and node != member and row.symbol not in self._notions.counted
-            )
+            passive = row.symbol.is_history and node != member and row.symbol not in self.counted
             conditions += () if passive else self._conditions
             conditions += (negation(equal(other, node)) for other in new_nodes(row, node))
-            shape = self._notions.shape
-            clocks = [read(s, node) for s in (shape.epoch, shape.tag) if isinstance(s, Symbol)]
-            joins += (equal(t, now) for t in [*filter(self.is_epoch, own)][:1] for now in clocks)
-        unique = tuple(dict.fromkeys(joins))
-        return Record(name, variables, (row,), own, node, member, tuple(conditions), unique)
+            for epoch in [*filter(self.is_epoch, own)][:1]:
+                joins += (equal(epoch, read(symbol, node)) for symbol in self.log.clocks)
+        return Record(name, variables, (row,), own, node, member, tuple(conditions), tuple(joins))
 
     def _pairs(self) -> Iterator[Record]:
-        """Yield two rows of one epoch: two votes, two leaders, a leader's vote, or two logs."""
-        notions = self._notions
-        pairs = [(notions.led, other) for other in (notions.led, *notions.votes)]
-        pairs += ((vote, vote) for vote in notions.votes)
-        for signature in self._model.messages:
+        """Yield two rows of one epoch: two votes, a leader's vote, or two logs."""
+        pairs = [(self.histories.led, vote) for vote in self.votes]
+        pairs += ((vote, vote) for vote in self.votes)
+        for signature in self.model.messages:
             for symbol in (history.symbol for history in signature.histories):
-                if notions.shape.log.result in symbol.arguments:
+                if self.log.entries.result in symbol.arguments:
                     pairs.append((symbol, symbol))
         for symbols in pairs:
             first, second = map(self.row, symbols)
             one, other = (next(filter(self.is_epoch, r.arguments), None) for r in (first, second))
             if one is not None and other is not None:
                 second = read(second.symbol, *(one if x == other else x for x in second.arguments))
-                variables = tuple(new_variables(first, second))
+                variables = tuple(dict.fromkeys(new_in((*first.arguments, *second.arguments))))
                 senders = first.arguments[0], second.arguments[0]
                 same = (equal(*senders),) if senders[0].sort == senders[1].sort else ()
                 name = snake(second.symbol.declared)
-                tests = [[*self.flags(row.arguments)] for row in (first, second)]
+                tests = [self.flags(row.arguments) for row in (first, second)]
                 both = map(conjunction, zip(*tests, strict=True)) if tests[0] else tests[1]
                 yield Record(name, variables, (first, second), (), None, None, tuple(both), same)
 
     # --- conditions ---------------------------------------------------------------------------
 
-    def flags(self, terms: Sequence[Term]) -> Iterator[Term]:
-        """Yield the literals about the Booleans and enums among some terms."""
-        for term in (term for term in terms if term not in self._notions.unions):
-            if term.sort == BOOL:
-                yield from (term, negation(term))
-            members = self._model.enums.get(term.sort, ())
-            for name in members:
-                yield (atom := equal(term, Element(name, term.sort)))
-                yield from (negation(atom),) * (len(members) > 2)
+    def flags(self, terms: Sequence[Term]) -> tuple[Term, ...]:
+        """Return the literals about the Booleans and enums among some terms."""
+        return self.tests([term for term in terms if term not in self.log.unions])
 
     def _comparisons(self) -> Iterator[Term]:
-        notions, node = self._notions, self.node
-        shape, now = notions.shape, read(notions.shape.epoch, node)
-        if isinstance(shape.tag, Symbol) and shape.tag != shape.epoch:
-            yield from (behind := notions.less(read(shape.tag, node), now), negation(behind))
-        for symbol in variables_of(self._model, node.sort, node.sort):
+        node, now = self.node, self.epoch(self.node)
+        for stamp in self.log.clocks[1:]:
+            yield from (behind := self.less(read(stamp, node), now), negation(behind))
+        for symbol in variables_of(self.model, node.sort, node.sort):
             if symbol.unique:
                 yield read(symbol, node, node)
         for owner in self.owners():
@@ -202,29 +232,38 @@ class Records:
 
     def owners(self) -> list[Symbol]:
         """Return the constant functions from epochs to nodes."""
-        sorts = ((self._notions.epochs,), self.node.sort)
-        return [
-            s for s in self._model.symbols if not s.mutable and (s.arguments, s.result) == sorts
-        ]
+        sorts = ((self.epochs,), self.node.sort)
+        return [s for s in self.model.symbols if not s.mutable and (s.arguments, s.result) == sorts]
 
     def _guards(self) -> Iterator[Term]:
         """Yield that the node leads, and what each handler asks of it."""
-        yield self._notions.shape.leads
-        for action in self._model.actions:
-            whole = conjunction(about_node(action, unfolded(action, action.guard), self.node))
+        yield self._leads
+        for action in self.model.actions:
+            whole = conjunction(about_node(action, unfolded(action, action.guard), INT))
             if action.node.sort == self.node.sort and whole != TRUE:
-                yield whole
+                yield instantiate(whole, {action.node: self.node})
 
 
-def new_variables(*rows: Apply) -> Iterator[Var]:
-    """Yield the variables of some rows, each once."""
-    terms = dict.fromkeys(term for row in rows for term in row.arguments)
-    return (term for term in terms if isinstance(term, Var))
+def _counted(model: Model, role: Sort) -> Iterator[tuple[Action, Symbol]]:
+    """Yield the steps that note the sender of a message in a tally, each with that message."""
+    for action in model.actions:
+        if isinstance(trigger := action.trigger, Received) and trigger.sender.sort == role:
+            notes = (u for u in action.updates if u.symbol.holder and not u.symbol.unique)
+            keyed = (u for u in notes if role in u.symbol.arguments[1:])
+            if any(trigger.sender in subterms(unfolded(action, u.value)) for u in keyed):
+                rows = (term for term in subterms(action.guard) if isinstance(term, Apply))
+                yield from ((action, row.symbol) for row in rows if row.symbol.kind == "sent")
+
+
+def new_in(terms: Sequence[Term], known: Sequence[Term] = ()) -> list[Var]:
+    """Return the variables among some terms that the `known` terms do not mention."""
+    old = frozenset[Var]().union(*map(free_variables, known))
+    return [term for term in terms if isinstance(term, Var) and term not in old]
 
 
 def new_nodes(row: Apply, node: Var) -> list[Var]:
     """Return the other nodes of a row."""
-    return [v for v in new_variables(row) if v.sort == node.sort and v != node]
+    return [v for v in new_in(row.arguments, [node]) if v.sort == node.sort]
 
 
 def _is_state(test: Term) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
+from accordant.inference.ledger import reached, self_supporting
 from accordant.inference.lemma import Lemma
 from accordant.inference.search.cti import Claim
 from accordant.model.system import Model
@@ -35,13 +36,7 @@ class Argument:
 
     def needed(self) -> list[Claim]:
         """Return the wanted claims, then what these lean on, and so on."""
-        order = [*self.wanted]
-        reached = {*order}
-        for claim in order:
-            more = [other for other in self.needs.get(claim, ()) if other not in reached]
-            order += more
-            reached.update(more)
-        return order
+        return reached(self.wanted, lambda claim: self.needs.get(claim, ()))
 
     def leaning_on(self, lemma: Lemma) -> list[Claim]:
         """Return the needed claims that lean on a lemma."""
@@ -49,13 +44,10 @@ class Argument:
 
     def closed(self, given: Collection[Claim] = ()) -> list[Lemma]:
         """Return the lemmas that are inductive with nothing but each other, and what is `given`."""
-        left = [lemma for lemma in self.lemmas if lemma in self.needs]
-        while True:
-            known = {*left, *given}
-            kept = [lemma for lemma in left if known.issuperset(self.needs[lemma])]
-            if len(kept) == len(left):
-                return left
-            left = kept
+        uses: dict[Claim, tuple[Claim, ...]] = {
+            lemma: self.needs[lemma] for lemma in self.lemmas if lemma in self.needs
+        }
+        return [claim for claim in self_supporting(uses, given) if isinstance(claim, Lemma)]
 
     def drop(self, gone: Iterable[Lemma]) -> None:
         """Go without some lemmas; what leans on them is open again."""

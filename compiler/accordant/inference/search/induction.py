@@ -1,14 +1,13 @@
 """Whether a claim is inductive for all sizes: the prover's own obligations, one after the other.
 
-They are put to `prove.chase`. Where that finds no proof its last model has a step that breaks the
-claim: with as many elements as it takes, and knowing no more than a proof knows. Among three nodes
-one has the greatest epoch, but no proof runs through all nodes.
+They are put to model-based instantiation. Where that finds no proof, its last model has a step that
+breaks the claim: with as many elements as it takes, and knowing no more than a proof knows. Among
+three nodes one has the greatest epoch, but no proof runs through all nodes.
 """
 
 from __future__ import annotations
 
 import dataclasses
-import time
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice, product
@@ -19,16 +18,13 @@ from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.structure import Structure, Value
 from accordant.inference.lemma import Lemma
 from accordant.inference.search.cti import Break, Claim, Core
-from accordant.inference.search.ledger import Ledger
-from accordant.inference.selection import self_supporting
+from accordant.inference.selection import Selection
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Apply, Or, Quantified, Term, Var, children, symbols_of
 from accordant.prove.blocking import BlockingInstantiation, TightInstantiation
 from accordant.prove.instantiation import HORIZON, WORK, Instantiation, Result
 from accordant.prove.obligations import Task
-from accordant.prove.prover import Prover, Theory
-from accordant.prove.quick import Quick
-from accordant.prove.rules import Signature
+from accordant.prove.session import TURN
 from accordant.verdict import Step
 
 _NEAR, _ELEMENTS = 7, 64
@@ -37,26 +33,17 @@ _NEAR, _ELEMENTS = 7, 64
 _CELLS = 500_000
 """Rows that the symbols of a state have at most that is explained."""
 
-_INSISTING = 10.0
-"""The most work for the other ways to prove one obligation."""
-
-_TURN = WORK // 6
-"""The work of one chase after which it is the other's turn."""
-
 _SPARE = 3
 """How much later a lemma is looked at that nothing leans on yet."""
 
 
-class Proofs(Ledger):
+class Proofs(Selection[Lemma]):
     """Proves claims about a model without integers."""
 
     def __init__(self, model: Model, deadline: Deadline) -> None:
         super().__init__(model, deadline)
-        work = self._work
-        self._signature = Signature(work.model.symbols, work.total, work.members)
-        self._quick = Quick(self._signature)
-        self._tried: set[tuple[str, frozenset[Claim]]] = set()  # in vain, by `_quick`
-        self.derived: set[Claim] = set()  # by `follows`
+        self._model = self._session.model
+        self._likely: Mapping[Claim, Collection[Claim]] = {}
         self._kinds: list[type[Instantiation]] = [
             Instantiation,
             BlockingInstantiation,
@@ -76,7 +63,7 @@ class Proofs(Ledger):
         It leans on those that are `given` rather than on `spare` ones. `soon`: whether to give up
         after one turn of each chase.
         """
-        ranks, work = _ranked(claim, given, spare), _TURN if soon else WORK // 3
+        ranks, work = _ranked(claim, given, spare), TURN if soon else WORK // 3
         if claim in self.derived:  # not from itself, nor from what may follow from it
             ranks = {other: rank for other, rank in ranks.items() if isinstance(other, Lemma)}
         for task in self._tasks_of(claim):
@@ -116,8 +103,7 @@ class Proofs(Ledger):
 
         It then has no other obligations, until `forget` is called.
         """
-        self._tasks[claim] = [task := self._consequence(claim)]
-        self.derived.add(claim)
+        task = self._as_corollary(claim)
         ranks: dict[Claim, int] = {other: 1 for other in given if isinstance(other, Lemma)}
         proved = self._is_known(task, ranks) or self._attempt(task, ranks, WORK)
         return self._cores[task.digest] if proved or self.insist(long=False) else None
@@ -133,44 +119,34 @@ class Proofs(Ledger):
         known = self._cores.get(task.digest)
         return known is not None and all(other in ranks for other in known)
 
-    def forget(self, claim: Claim) -> None:
-        """Give a claim its usual obligations again."""
-        if claim in self.derived:
-            self.derived.remove(claim)
-            del self._tasks[claim]
-
     def among(
         self, claims: Sequence[Claim], hints: Mapping[Claim, Collection[Claim]]
     ) -> dict[Claim, list[Claim]]:
         """Return those of some claims that are proved with each other in time, and with which."""
-        found: dict[Claim, list[Claim]] = {}
-        left = [*claims]
+        self.wanted, self.dropped, self._likely = [*claims], {}, hints
+        self._cores = {task: core for task, core in self._cores.items() if {*core} <= {*claims}}
         with suppress(OutOfTime):
-            while waiting := [c for c in left if c not in found or not {*found[c]} <= {*left}]:
-                claim = waiting[0]
-                needed = self.needed(claim, [c for c in hints.get(claim, left) if c in left], left)
-                if needed is None:
-                    left.remove(claim)
-                    found.pop(claim, None)
-                else:
-                    found[claim] = needed
-        return self_supporting(found)
+            self.select(lambda text: None)
+        return self.proved()
+
+    def _price(self, lemma: Lemma) -> tuple[int, ...]:
+        return (lemma.price,)
+
+    def _offer(self, lemmas: Sequence[Lemma]) -> None:
+        self.wanted += lemmas
+
+    def _in_turn(self, needed: Sequence[Claim]) -> Iterable[Claim]:
+        return needed
+
+    def _discharge(self, claim: Claim, task: Task, needed: Sequence[Claim]) -> bool:
+        likely = [other for other in self._likely.get(claim, needed) if other in needed]
+        return self.needed(claim, likely, needed) is not None
 
     def _quickly(self, task: Task, ranks: Mapping[Claim, int]) -> bool:
-        """Try a task with the claims that it probably needs, and the axioms of their symbols."""
-        likely = [c for c, n in ranks.items() if n < _SPARE and not isinstance(c, Assertion)]
-        if (question := (task.digest, frozenset(likely))) in self._tried:
-            return False
-        self.deadline.check()
-        given = [self._encode(claim)[1] for claim in likely if task.inductive]
-        symbols = task.symbols.union(*(one.symbols for one in given))
-        known = (*self._work.axioms, *(self._work.properties if task.inductive else ()))
-        core = self._quick.core(task, [*given, *(h for h in known if h.symbols & symbols)])
-        if core is None:
-            self._tried.add(question)
-        else:
-            self._keep(task, likely, core)
-        return core is not None
+        """Try a task with the claims that it probably needs."""
+        likely = [claim for claim, rank in ranks.items() if rank < _SPARE]
+        core = self._session.quickly(task, self._hypotheses(likely), self.deadline)
+        return self._keep(task, likely, core)
 
     def _attempt(self, task: Task, ranks: Mapping[Claim, int], work: int) -> bool:
         result = self._chase(task, ranks, HORIZON, work, self._kinds)
@@ -188,30 +164,10 @@ class Proofs(Ledger):
         effort: int,
         kinds: list[type[Instantiation]],
     ) -> Result:
-        """Let chases of some kinds take turns. One that finds a proof is put first."""
-        work = self._work
-        usable = [(axiom, 1) for axiom in work.axioms]
-        if task.inductive:
-            usable += [(unique, 1) for unique in work.properties]
-            usable += [
-                (self._encode(c)[1], n) for c, n in ranks.items() if not isinstance(c, Assertion)
-            ]
-        until = time.monotonic() + self.deadline.remaining
-        begun: dict[type[Instantiation], Instantiation] = {}
-        found, going = Result("unknown"), [*kinds]
-        for share in range(_TURN, effort + 1, _TURN):
-            for kind in [*going]:
-                begun[kind] = begun.get(kind) or kind(self._signature, task.formulas, usable)
-                result = begun[kind].run(until, horizon, share)
-                self.deadline.check()
-                if result.status == "unsat":
-                    kinds.insert(0, kinds.pop(kinds.index(kind)))
-                if result.status in ("unsat", "sat"):
-                    return result
-                if result.status == "horizon":
-                    found = result
-                    going.remove(kind)
-        return found
+        ranked = (
+            (self._hypothesis(c), n) for c, n in ranks.items() if not isinstance(c, Assertion)
+        )
+        return self._session.instantiate(task, ranked, kinds, horizon, effort, self.deadline)
 
     # --- where there is no proof --------------------------------------------------------------
 
@@ -247,19 +203,15 @@ class Proofs(Ledger):
         `spare`: whether it gets the spare claims too.
         """
         assert self._failed is not None
-        (task, ranks, result), work = self._failed, self._work
+        task, ranks, result = self._failed
         if result.status == "sat":
             return False
         given = [
             c for c, n in ranks.items() if (spare or n < _SPARE) and not isinstance(c, Assertion)
         ]
-        own = (dataclasses.replace(self._encode(c)[1], name="other" * ranks[c]) for c in given)
-        theory = dataclasses.replace(Theory.of(work), properties=(*own, *work.properties))
-        until = self.deadline.after_work(_INSISTING)
-        finding = Prover(theory, 0).prove(task, "short" if long else "quick", (), until)
-        if finding.status == "unsat":
-            self._keep(task, given, finding.core)
-        return finding.status == "unsat"
+        own = (dataclasses.replace(self._hypothesis(c), name="other" * ranks[c]) for c in given)
+        core = self._session.insist(task, own, "short" if long else "quick", self.deadline)
+        return self._keep(task, given, core)
 
     def breaking(self, *, nearer: bool = True) -> Break | None:
         """Return the step for which `needed` has just found no proof, if it can be told.
@@ -287,7 +239,7 @@ class Proofs(Ledger):
         values = {variable: model.value(name) for variable, name in result.constants.items()}
         core: Core = {}
         for formula in task.formulas:
-            _note(self._signature.rule(formula).body, model.state, values, core)
+            _note(self._session.signature.rule(formula).body, model.state, values, core)
         depths = {
             sort: {x: n.depth + (n in model.aside) for x, n in names.items()}
             for sort, names in model.names.items()
@@ -295,7 +247,8 @@ class Proofs(Ledger):
         for symbol, row in core:
             for sort, element in zip(symbol.arguments, row, strict=True):
                 depths[sort][element] = min(
-                    depths[sort][element], -1 * (sort != BOOL and sort not in self._work.members)
+                    depths[sort][element],
+                    -1 * (sort != BOOL and sort not in self._session.work.members),
                 )
         carriers = {s: tuple(sorted(known, key=known.__getitem__)) for s, known in depths.items()}
         most = min(_NEAR, _ELEMENTS // len(carriers))
@@ -303,7 +256,7 @@ class Proofs(Ledger):
             sort: max(1, min(most, sum(depth <= horizon for depth in known.values())))
             for sort, known in depths.items()
         }
-        constants = self._steps[self._model.actions.index(action)].constants
+        constants = self._session.constants(action)
         arguments = {p: values.get(constants[p], carriers[p.sort][0]) for p in action.parameters}
         state = Structure(carriers, model.state.relations, model.state.functions)
         return Break(state, core, Step(action, arguments), near, whole=False)

@@ -21,8 +21,8 @@ from accordant.finite.ranges import computed_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import extend, initial_structure, machine
-from accordant.inference.numeric.query import Query
 from accordant.inference.sampling import sizes
+from accordant.inference.sampling.query import Query
 from accordant.inference.sampling.sets import set_content
 from accordant.inference.shapes import cases_of, has_variant
 from accordant.model.sorts import IntegerSort, ListSort, OpaqueSort, SetSort
@@ -90,7 +90,7 @@ class Walks:
         if any(self._sent_sets.values()):
             actions = (_with_any_sets(model, action) for action in model.actions)
             model = structs.replace(model, actions=tuple(actions))
-        self._model, self._machine, self._literals = model, machine(model), literals
+        self.model, self._machine, self._literals = model, machine(model), literals
         self._chance = random.Random(seed)
         self._inputs = {a.name: _inputs(a, computed_sorts(model)) for a in model.actions}
         self._cases = {action.name: [*_cases(model, action)] for action in model.actions}
@@ -125,7 +125,7 @@ class Walks:
 
     def _with_constants(self, start: Structure) -> Structure:
         """Return an initial state with other integer constants, if the spec allows those drawn."""
-        model, chance = self._model, self._chance
+        model, chance = self.model, self._chance
         integers = [s for s in constants(model) if s.result == INT and INT not in s.arguments]
         for _ in range(_DRAWS if integers and model.clocks is None else 0):
             values = {s: {r: chance.randint(-4, 6) for r in start.functions[s]} for s in integers}
@@ -137,7 +137,7 @@ class Walks:
 
     def _with_clocks(self, start: Structure) -> Structure:
         """Return an initial state in which the clocks are unrelated: some at zero, some far."""
-        layout, chance = self._model.clocks, self._chance
+        layout, chance = self.model.clocks, self._chance
         if layout is None:
             return start
         far = 4 * max(self._literals) * layout.units
@@ -148,11 +148,11 @@ class Walks:
             for symbol in layout.starts
         }
         rigid = Structure(start.carriers, start.relations, {**start.functions, **values})
-        return initial_structure(self._model, rigid)
+        return initial_structure(self.model, rigid)
 
     def _varied(self, scope: Scope) -> Iterator[Scope]:
         """Yield the instance with other values of the parameters that are used as integers."""
-        model = self._model
+        model = self.model
         names = [p.declared for d in model.sorts_of(IntegerSort) for p in d.parameters]
         for _ in range(_DRAWS * 8 if names else 0):
             values = dict(scope.parameters)
@@ -167,19 +167,19 @@ class Walks:
                 yield other
 
     def _initial(self, scope: Scope) -> list[Structure]:
-        known = dict(carriers(self._model, scope))
-        sorts = {declaration.sort for declaration in self._model.sorts_of(SetSort)}
-        chosen = {v.sort for action in self._model.actions for v in _inputs(action, sorts)}
-        for declaration in self._model.sorts_of(SetSort):
+        known = dict(carriers(self.model, scope))
+        sorts = {declaration.sort for declaration in self.model.sorts_of(SetSort)}
+        chosen = {v.sort for action in self.model.actions for v in _inputs(action, sorts)}
+        for declaration in self.model.sorts_of(SetSort):
             some = declaration.sort in chosen
             known[declaration.sort] = (
                 small_sets(declaration.element, known) if some else (frozenset(),)
             )
-        return [*starts(self._model, known, dict(scope.parameters))]
+        return [*starts(self.model, known, dict(scope.parameters))]
 
     def _walk(self, state: Structure, lengths: Sequence[int]) -> Iterator[Structure]:
         """Yield the state after each step that changes it. Each walk favours other actions."""
-        chance, actions = self._chance, self._model.actions
+        chance, actions = self._chance, self.model.actions
         weights = [
             (0.1 + chance.random()) ** 2 / _RARER.get(type(action.trigger), 1) for action in actions
         ]
@@ -212,7 +212,7 @@ class Walks:
                 sets[row[width:]].add(row[:width])
             for one in sorted(map(frozenset, sets.values()), key=rank):
                 if one not in state.carriers[sort]:
-                    state = extend(self._model, state, sort, one)
+                    state = extend(self.model, state, sort, one)
         return state
 
     def _arguments(

@@ -7,8 +7,8 @@ from itertools import islice
 
 from accordant.deadline import Deadline
 from accordant.finite.structure import Structure, Value
-from accordant.inference.numeric.walks import Walks
 from accordant.inference.sampling import sizes
+from accordant.inference.sampling.walks import Walks
 from accordant.model.sorts import OpaqueSort, OrderedSort
 from accordant.model.system import Action, Crashed, Model, Received
 from accordant.model.term import Symbol
@@ -77,7 +77,7 @@ class Executions(Walks):
         return chance.choice((0.3, 0.6, 1.2))
 
     def _steps(self, state: Structure) -> Iterator[Structure]:
-        chance, actions = self._chance, self._model.actions
+        chance, actions = self._chance, self.model.actions
         taken: set[tuple[Value, ...]] = set()
         left, away = chance.choice(_STEPS), None
         for action in chance.choices(actions, [*map(self._weight, actions)], k=8 * left):

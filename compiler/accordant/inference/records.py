@@ -1,0 +1,84 @@
+"""What a lemma can speak of: the rows of a model's messages, requests, outputs and variables.
+
+All sources start from these. Some extend a row, as by the request that a vote answers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from itertools import chain, islice, product
+from typing import Literal, TypeAlias
+
+from accordant.inference.shapes import argument_shapes, cases_of
+from accordant.model.forms import replace
+from accordant.model.layout import FieldLayout
+from accordant.model.system import Model
+from accordant.model.term import FALSE, TRUE, Apply, Sort, Symbol, Term, Var, symbols_of
+
+_CASES = 32
+"""The most combinations of the cases of the options and unions in one row."""
+
+Split: TypeAlias = Literal["", "fields", "unions"]
+"""What has cases: nothing, the optional fields of messages, or all options and unions."""
+
+
+def records(
+    model: Model,
+    symbols: Iterable[Symbol],
+    variable: Callable[[int, Sort], Var],
+    split: Split = "unions",
+) -> Iterator[Apply]:
+    """Yield the symbols of the state among some, applied to a `variable` for each column.
+
+    The language cannot mention tags or blanks, so a row comes once for each case; see `Split`.
+    """
+    shapes = argument_shapes(model)
+    for symbol in (symbol for symbol in symbols if symbol.mutable):
+        row = tuple(map(variable, range(len(symbol.arguments)), symbol.arguments))
+        if symbol in shapes:
+            cases = cases_of(shapes[symbol], row) if split == "unions" else [row]
+        else:
+            choices = [_cases(*one, split) for one in fields(model, symbol, row) if split]
+            chosen = (dict(chain(*case)) for case in islice(product(*choices), _CASES))
+            cases = [tuple(replace(column, case) for column in row) for case in chosen]
+        yield from (Apply(symbol, case) for case in cases)
+
+
+def fields(
+    model: Model, symbol: Symbol, row: tuple[Var, ...]
+) -> Iterator[tuple[FieldLayout, Var | bool, tuple[Var, ...]]]:
+    """Yield each field in a row of a history, with its tag or whether it is there, and columns."""
+    for signature in (*model.messages, *model.requests, *model.outputs):
+        for history in (one for one in signature.histories if one.symbol == symbol):
+            yield from signature.split(history, row)
+
+
+def _cases(
+    field: FieldLayout, tag: Var | bool, columns: tuple[Var, ...], split: Split
+) -> list[tuple[tuple[Term, Term], ...]]:
+    """Return for each case of a field the values of its columns."""
+    values = cases_of(field.shape, columns) if columns and split == "unions" else [columns]
+    if not isinstance(tag, bool):
+        values = [(FALSE, *field.blanks), *((TRUE, *value) for value in values)]
+        columns = (tag, *columns)
+    return [tuple(zip(columns, value, strict=True)) for value in values]
+
+
+def cone(model: Model) -> list[Symbol]:
+    """Return the symbols on which the properties, assertions and guards depend, in their order."""
+    formulas = [TRUE, *(property_.formula for property_ in model.properties)]
+    for action in model.actions:
+        formulas += action.unfolded(action.guard, *(a.formula for a in action.assertions))
+        formulas += [content.formula for content in action.contents if content.value is None]
+    found = set[Symbol]().union(*map(symbols_of, formulas))
+    ghosts = (s for s in model.symbols if s.mutable and not (s.holder or s.is_history))
+    found.update(ghosts)
+    while True:
+        values = (
+            a.unfolded(u.value) for a in model.actions for u in a.updates if u.symbol in found
+        )
+        more = found.union(*(symbols_of(term) for terms in values for term in terms))
+        if more == found:
+            structural = {symbol for declaration in model.sorts for symbol in declaration.symbols}
+            return [symbol for symbol in model.symbols if symbol in found - structural]
+        found = more
