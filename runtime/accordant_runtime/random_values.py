@@ -40,6 +40,9 @@ EXTREMES: Final[tuple[int, ...]] = tuple(
 )
 """Integers at and beyond the limits of machine words and of floating point."""
 
+_SMALL_EXTREMES: Final = tuple(number for number in EXTREMES if number.bit_length() <= 33)
+"""Those of which a double can add up a million without rounding."""
+
 
 def boundaries(landmarks: Iterable[int]) -> list[int]:
     """Return the integers at which a comparison with one of `landmarks` changes its result."""
@@ -71,7 +74,11 @@ class Pool:
             self._first += 1
         return self._first + int(random.random() * self.size)
 
-    def integer(self, random: Random, near: Sequence[int]) -> int:
+    def opaque(self, random: Random, initial: str) -> object:
+        """Return a value of an opaque type, whose name has this initial."""
+        return f"{initial}{self.draw(random)}"
+
+    def integer(self, random: Random, near: Sequence[int], small: bool = False) -> int:
         """Return an integer: mostly a small one, else one of `near`, or a large one.
 
         One large deposit makes every later small withdrawal succeed, and hides what happens at
@@ -89,7 +96,7 @@ class Pool:
             return random.randint(0, self.size + 1)
         if kind < 0.93:
             return int(random.random() * 10.0 ** random.randint(1, 9))
-        return random.choice(EXTREMES)
+        return random.choice(_SMALL_EXTREMES if small else EXTREMES)
 
 
 def drawer(shape: ConstantShape, nodes: Mapping[str, Sequence[NodeId]], pool: Pool) -> Draw:
@@ -103,14 +110,14 @@ def drawer(shape: ConstantShape, nodes: Mapping[str, Sequence[NodeId]], pool: Po
             return lambda random: random.random() < 0.5
         case IntShape():
             return lambda random: int(random.random() * pool.size)
-        case IntegerShape(literals=literals):
+        case IntegerShape(literals=literals, small=small):
             near = boundaries((*literals, *pool.landmarks))
-            return lambda random: pool.integer(random, near)
+            return lambda random: pool.integer(random, near, small)
         case NodeShape(roles=roles):
             return chooser([node for role in roles for node in nodes[role]])
         case OpaqueShape(name=name):
             initial = name[0].lower()
-            return lambda random: f"{initial}{pool.draw(random)}"
+            return lambda random: pool.opaque(random, initial)
         case EnumShape(enum=enum):
             return chooser(list(enum))
         case TupleShape(parts=parts):

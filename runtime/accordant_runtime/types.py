@@ -26,9 +26,13 @@ class IntShape:
 
 @dataclass(frozen=True, slots=True)
 class IntegerShape:
-    """The spec's type `int`: any integer. `literals` are those that the spec mentions."""
+    """The spec's type `int`: any integer. `literals` are those that the spec mentions.
+
+    If `small`, tests draw values of at most 33 bits, besides those around the literals.
+    """
 
     literals: tuple[int, ...] = ()
+    small: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -416,8 +420,10 @@ class Types:
                 return BoolShape()
             case "int":
                 match self.table.get("int", ("integer",)):
-                    case ("integer", *literals) if all(type(n) is int for n in literals):
-                        return IntegerShape(tuple(literals))
+                    case ("integer" | "small integer" as kind, *literals) if all(
+                        type(n) is int for n in literals
+                    ):
+                        return IntegerShape(tuple(literals), small=kind != "integer")
             case ("tuple", *parts):
                 return TupleShape(tuple(map(self._shape, parts)))
             case ("option", content):

@@ -42,7 +42,7 @@ from accordant.testing.model_based.campaign import (
     play_stable,
     shrunk,
 )
-from accordant.testing.model_based.cast import TIMEOUT, Cast, Player
+from accordant.testing.model_based.cast import TIMEOUT, Cast, Player, with_small_integers
 from accordant.testing.model_based.directed import Directed, directed
 from accordant.testing.model_based.monitor import PlayedMonitor
 from accordant.verdict import Reachable, Trace
@@ -114,6 +114,7 @@ class ModelBasedTest:
         spec, timeout = settings.spec, settings.play_timeout
         invariants, omissions = not settings.safety_only, settings.allow_omissions
         self._call, self._path, self._model = call, path, model
+        module = module if settings.large_integers else with_small_integers(module)
         self._cast = Cast(module, players, timeout or TIMEOUT)
         self._invariants, self._omissions = invariants, omissions
         self._coverage, self._timeouts = Coverage(), Counter[str]()
@@ -124,6 +125,7 @@ class ModelBasedTest:
         for name, code in self._report.players.items():
             self._command += ["--play", f"{name}={code}"]
         self._command += ["--allow-omissions"] * omissions + ["--safety-only"] * (not invariants)
+        self._command += ["--large-integers"] * settings.large_integers
         self._command += [] if timeout is None else ["--play-timeout", f"{timeout:g}"]
 
     def _prepare(self, cluster: object) -> None:

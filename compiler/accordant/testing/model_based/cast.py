@@ -51,6 +51,22 @@ def implementation_of(name: str, given: Player) -> Implementation:
     raise PlayError(f"--play {name}: expected a command or FILE.py:CLASS")
 
 
+def with_small_integers(module: Module) -> Module:
+    """Return a copy of a module whose random integers, and their sums, are exact as doubles."""
+    _, *literals = Types(module).table.get("int", ("integer",))
+    return _with_types(module, {"int": ("small integer", *literals)})
+
+
+def _with_types(original: Module, types: Mapping[str, object]) -> Module:
+    """Return a copy of a module with these entries in its type table."""
+    table, module = Types(original).table, ModuleType(original.__name__)
+    names = vars(module)
+    names.update(vars(original))
+    name = next((name for name, value in names.items() if value is table), "TYPES")
+    names[name] = {**table, **types}
+    return cast(Module, module)
+
+
 class Cast:
     """The played nodes of a generated module. `players` are by the name of a role or a node.
 
@@ -135,17 +151,14 @@ class Cast:
 
     def _module(self) -> Module:
         """Return a copy of the module with forwarding roles, and with private timers."""
-        generated, table = self.generated, Types(self.generated).table
-        module = ModuleType(generated.__name__)
+        generated, timer = self.generated, PrivateTimer.__name__
+        types = {"timer text": ("opaque",), timer: ("timer", {"text": "timer text"})}
+        module = _with_types(generated, types)
         names = vars(module)
-        names.update(vars(generated))
-        timer = PrivateTimer.__name__
-        types = {**table, "timer text": ("opaque",), timer: ("timer", {"text": "timer text"})}
-        names[next((name for name, value in names.items() if value is table), "TYPES")] = types
         private = {(role, "(private)"): PrivateTimer for role in generated.ROLES}
         names["TIMERS"] = {**generated.TIMERS, **private}
         names["ROLES"] = {name: self._role(class_) for name, class_ in generated.ROLES.items()}
-        return cast(Module, module)
+        return module
 
     def _role(self, generated: Any) -> type:
         """Return the class of a role. Played nodes keep only the constants of the generated one."""

@@ -8,19 +8,24 @@ that is new, after catching up. The shrunk schedule is confirmed without this me
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import TypeAlias
 
 from accordant_runtime.contract import Message
 from accordant_runtime.step import Handled
 
+from accordant.testing.model_based.headers import Header
 from accordant.testing.model_based.node import Answer, Observation, PlayedNode
+
+_Event: TypeAlias = tuple[Handled, Header] | None
+"""A step with the header of its message, or None for a crash."""
 
 
 @dataclass(slots=True)
 class Memo:
-    """What a node did at the end of one history, and the longer ones. None is a crash."""
+    """What a node did at the end of one history, and the longer ones."""
 
     seen: Observation = field(default_factory=Observation)
-    after: dict[Handled | None, Memo] = field(default_factory=dict)
+    after: dict[_Event, Memo] = field(default_factory=dict)
 
 
 class Memoized:
@@ -30,22 +35,23 @@ class Memoized:
         self.implementation = node.implementation
         self._node = node
         self._memo = memo
-        self._behind: list[tuple[Handled | None, Observation]] = []
+        self._behind: list[tuple[_Event, Observation]] = []
 
     @property
     def timers(self) -> frozenset[Message]:
         """The timers that are running."""
         return self._memo.seen.timers
 
-    def step(self, step: Handled, answer: Answer) -> Observation:
+    def step(self, step: Handled, header: Header, answer: Answer) -> Observation:
         """Return what the node does in a step."""
-        if (known := self._memo.after.get(step)) is not None:
-            self._behind.append((step, known.seen))
+        event = step, header
+        if (known := self._memo.after.get(event)) is not None:
+            self._behind.append((event, known.seen))
         else:
             for earlier, seen in self._behind:
                 self._repeat(earlier, seen, answer)
             self._behind.clear()
-            known = self._memo.after[step] = Memo(self._node.step(step, answer))
+            known = self._memo.after[event] = Memo(self._node.step(*event, answer))
         self._memo = known
         return known.seen
 
@@ -58,11 +64,11 @@ class Memoized:
         """End the node for good."""
         self._node.close()
 
-    def _repeat(self, step: Handled | None, seen: Observation, answer: Answer) -> None:
+    def _repeat(self, event: _Event, seen: Observation, answer: Answer) -> None:
         def same(name: str, question: Message) -> object:
             return seen.answers[name] if name in seen.answers else answer(name, question)
 
-        if step is None:
+        if event is None:
             self._node.crash()
         else:
-            self._node.step(step, same)
+            self._node.step(*event, same)

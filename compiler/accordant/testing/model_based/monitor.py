@@ -47,6 +47,7 @@ from accordant.testing.model_based.branches import Branches, Target
 from accordant.testing.model_based.cast import Cast
 from accordant.testing.model_based.comparison import Behaviour, Rules, armed_after, visible
 from accordant.testing.model_based.connection import PlayError
+from accordant.testing.model_based.headers import Headers
 from accordant.testing.model_based.node import Observation, PrivateTimer
 from accordant.testing.model_based.timers import TimerCheck, Timers, effects_of, fired_by
 
@@ -159,7 +160,7 @@ class PlayedMonitor(Monitor):
         self.cast.begin(cluster, code)
         self.cast.on_step = self._play
         self.undecided, self.answers = False, []
-        self._types = Types(module)
+        self._types, self._headers = Types(module), Headers(module)
         self._random_answers = RandomApplication(module, cluster)
         self._log = {node: [] for node in self.cast.nodes}
         # By node, the index of the step in which the model first has a message or output.
@@ -244,7 +245,8 @@ class PlayedMonitor(Monitor):
             return given[name]
 
         node = self.cast.nodes[step.node]
-        self._seen = node.step(step, answer)
+        self._seen = node.step(step, self._headers.take(step), answer)
+        self._headers.record(step.node, self._seen.sent)
         if self._seen.failure is None:
             self._started.add(str(node.implementation))
         elif str(node.implementation) not in self._started:

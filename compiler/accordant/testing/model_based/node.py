@@ -27,8 +27,9 @@ from accordant.testing.model_based.connection import (
     Implementation,
     Misbehaved,
 )
+from accordant.testing.model_based.headers import KEYS, Header
 
-_RESERVED: Final = ("type", "msg_id", "in_reply_to")
+_RESERVED: Final = ("type", *KEYS)
 """Keys of every body. A field of the spec with such a name gets a trailing underscore."""
 
 _MOST_ENVELOPES: Final = 100_000
@@ -47,10 +48,14 @@ class PrivateTimer:
 
 @dataclass(slots=True)
 class Observation:
-    """What a played node did in one step. `timers` are running after it."""
+    """What a played node did in one step. `timers` are running after it.
+
+    `sent` has the receiver, content and header of each message.
+    """
 
     effects: list[Any] = field(default_factory=list)
     answers: dict[str, object] = field(default_factory=dict)
+    sent: list[tuple[NodeId, Message, Header]] = field(default_factory=list)
     timers: frozenset[Message] = frozenset()
     failure: Misbehaved | None = None
 
@@ -111,7 +116,7 @@ class PlayedNode:
             "directory": str(directory),
         }
 
-    def step(self, step: Handled, answer: Answer) -> Observation:
+    def step(self, step: Handled, header: Header, answer: Answer) -> Observation:
         """Have the node take a step. If it misbehaves, it is killed and `failure` says why."""
         self._commit()
         self._seen, self._visible, self._envelopes = Observation(), False, 0
@@ -119,8 +124,10 @@ class PlayedNode:
             self._connection = self.implementation.connect(self._timeout)
         if isinstance(step, Timeout):
             self.timers.discard(step.timer)
+        envelope = self._envelope(step)
+        envelope["body"].update(json.loads(header))
         try:
-            self._connection.exchange(self._envelope(step), lambda e: self._receive(e, answer))
+            self._connection.exchange(envelope, lambda e: self._receive(e, answer))
         except Misbehaved as error:
             text = f"{self.id} (`{self.implementation}`) {error}"
             if log := self.crash():
@@ -196,7 +203,10 @@ class PlayedNode:
                 return self._reply(name, content, body, answer)
             effect = module.Tell(content)
         elif isinstance(dest, str) and dest in self._nodes:
-            effect = module.Send(dest, self._decoded(module.MESSAGES, body, "message"))
+            message = self._decoded(module.MESSAGES, body, "message")
+            header = json.dumps({key: body[key] for key in KEYS if key in body})
+            self._seen.sent.append((dest, message, header))
+            effect = module.Send(dest, message)
         else:
             raise CodecError(f"`dest` must be one of {', '.join((*self._nodes, APP, HARNESS))}")
         self._commit()

@@ -125,8 +125,9 @@ class Process:
         self._stderr_open = True
 
     def _write(self, envelope: Json) -> int:
-        number = next(self._ids)
-        numbered = {**envelope, "body": {**envelope["body"], "msg_id": number}}
+        number, body = next(self._ids), dict(envelope["body"])
+        body.setdefault("msg_id", number)  # a played sender's own is kept
+        numbered = {**envelope, "body": body}
         self._unwritten += json.dumps(numbered).encode() + b"\n"
         return number
 
