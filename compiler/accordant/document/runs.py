@@ -202,6 +202,21 @@ class Branch(Record, frozen=True):
     text: str
 
 
+class RealTime(Record, frozen=True):
+    """The runs of `--maelstrom`: their requests, and all `messages`, of which some were `lost`.
+
+    The command `rerun` repeats the requests and partitions of a violation, but not what is
+    `not_replayable`.
+    """
+
+    updates: int
+    reads: int
+    messages: int
+    lost: int
+    not_replayable: list[str]
+    rerun: str | None
+
+
 class ModelBasedTest(Run, frozen=True, kw_only=True, tag="play"):
     """The result of `simulate --play`. `handled` counts the steps of each played role.
 
@@ -230,6 +245,7 @@ class ModelBasedTest(Run, frozen=True, kw_only=True, tag="play"):
     schedule: dict[str, Any] | None
     saved: str | None
     replay: str | None
+    real_time: RealTime | None = None
 
 
 class Recorded(Record, frozen=True):

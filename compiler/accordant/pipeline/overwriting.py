@@ -32,10 +32,10 @@ def may_write(path: Path, signature: re.Pattern[bytes]) -> bool:
         return False
 
 
-def schedule_path(wanted: Path) -> Path:
-    """Return `wanted`, or a numbered name beside it if it holds something other than a schedule."""
+def schedule_path(wanted: Path, signature: re.Pattern[bytes] = SCHEDULE) -> Path:
+    """Return `wanted`, or a numbered name beside it if it holds another kind of file."""
     path, number = wanted, 1
-    while not may_write(path, SCHEDULE):
+    while not may_write(path, signature):
         number += 1
         path = wanted.with_stem(f"{wanted.stem}.{number}")
     return path

@@ -61,7 +61,7 @@ _CHOOSING = 10.0
 
 def simulate(given: Path, settings: SimulateSettings, call: Call) -> runs.Run:
     """Run a generated module under faults, and check every step against the spec's model."""
-    work = partial(_simulate, locate(given), settings, call)
+    work = partial(_maelstrom if settings.maelstrom else _simulate, locate(given), settings, call)
     try:
         return work() if settings.timeout is None else limited(settings.timeout, work)
     except CheckingError as error:
@@ -69,6 +69,12 @@ def simulate(given: Path, settings: SimulateSettings, call: Call) -> runs.Run:
         raise UsageError(f"{error}{advice}") from None
     except (LoadError, ClusterError, ConfigError, CampaignError, PlayError) as error:
         raise UsageError(str(error)) from None
+
+
+def _maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
+    from accordant.pipeline.maelstrom import maelstrom
+
+    return maelstrom(path, settings, call)
 
 
 def _simulate(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:

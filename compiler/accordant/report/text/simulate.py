@@ -11,6 +11,7 @@ from accordant.document.runs import (
     Listing,
     Liveness,
     ModelBasedTest,
+    RealTime,
     Replay,
     Simulation,
 )
@@ -126,9 +127,12 @@ def replay_lines(run: Replay) -> Iterator[str]:
 
 def play_lines(run: ModelBasedTest) -> Iterator[str]:
     """Yield the report on a model-based test."""
-    runs, steps = plural(run.runs, "run"), plural(run.steps, "step")
+    runs, steps = plural(run.runs, "run"), plural(run.steps, "request" if run.real_time else "step")
     yield f"{run.protocol}: {runs}, {steps}, {run.seconds:.1f} s"
     yield from (f"  played    {name} by `{code}`" for name, code in run.played.items())
+    if run.real_time is not None:
+        yield from _in_real_time(run, run.real_time)
+        return
     yield from _sources(run) if run.replayed is None else _numbered(run.replayed)
     yield from _liveness(run)
     if run.skipped:
@@ -148,6 +152,27 @@ def play_lines(run: ModelBasedTest) -> Iterator[str]:
         yield from _numbered(run.listing)
     if run.replay is not None:
         yield f"to replay: {run.replay}"
+
+
+def _in_real_time(run: ModelBasedTest, real: RealTime) -> Iterator[str]:
+    unanswered = run.steps - sum(run.handled.values())
+    requests = f"{plural(real.updates, 'update')}, {plural(real.reads, 'read')}"
+    yield f"  requests  {requests}; {unanswered:,} failed or unanswered"
+    yield f"  network   {plural(real.messages, 'message')}, {real.lost:,} lost in partitions"
+    yield "  checked   the clients' answers, for eventual consistency with the spec's handlers"
+    yield "  unchecked messages between nodes, the spec's properties, crashes and duplicates"
+    yield "  real time a seed repeats the requests and partitions, and a failure is not shrunk"
+    yield f"            not replayable: {'; '.join(real.not_replayable)}"
+    yield from (f"unknown: in {origin}, {reason}" for origin, reason in run.unchecked.items())
+    if run.violation is not None:
+        yield f"violation in {run.violation.origin}: `{run.violation.name}`: {run.violation.detail}"
+        if run.listing is not None and run.listing.steps:
+            yield "updates and partitions:"
+            yield from (f"  {line}" for line in run.listing.steps)
+        yield from [f"all messages: {run.saved}"] if run.saved else ()
+        yield f"to run the seed again: {real.rerun}"
+    elif not run.unchecked:
+        yield "no violation"
 
 
 def _without_failure(run: ModelBasedTest) -> Iterator[str]:

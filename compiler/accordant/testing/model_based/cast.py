@@ -10,7 +10,7 @@ import signal
 import tempfile
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final, TypeAlias, cast
@@ -65,6 +65,29 @@ def _with_types(original: Module, types: Mapping[str, object]) -> Module:
     name = next((name for name, value in names.items() if value is table), "TYPES")
     names[name] = {**table, **types}
     return cast(Module, module)
+
+
+@contextmanager
+def ending_with(end: Callable[[], None]) -> Iterator[None]:
+    """Call `end` after the body, also if a signal terminates this process."""
+
+    def terminate(number: int, frame: object) -> None:
+        end()
+        signal.signal(number, signal.SIG_DFL)
+        signal.raise_signal(number)
+
+    fatal = []
+    if threading.current_thread() is threading.main_thread():
+        signals = signal.SIGTERM, signal.SIGHUP
+        fatal = [n for n in signals if signal.getsignal(n) is signal.SIG_DFL]
+    for number in fatal:
+        signal.signal(number, terminate)
+    try:
+        yield
+    finally:
+        end()
+        for number in fatal:
+            signal.signal(number, signal.SIG_DFL)
 
 
 class Cast:
@@ -127,27 +150,9 @@ class Cast:
                 shutil.rmtree(self._directory, ignore_errors=True)
                 self._directory = None
 
-    @contextmanager
-    def running(self) -> Iterator[None]:
+    def running(self) -> AbstractContextManager[None]:
         """End the played nodes after the body, also if a signal terminates this process."""
-
-        def terminate(number: int, frame: object) -> None:
-            self.end()
-            signal.signal(number, signal.SIG_DFL)
-            signal.raise_signal(number)
-
-        fatal = []
-        if threading.current_thread() is threading.main_thread():
-            signals = signal.SIGTERM, signal.SIGHUP
-            fatal = [n for n in signals if signal.getsignal(n) is signal.SIG_DFL]
-        for number in fatal:
-            signal.signal(number, terminate)
-        try:
-            yield
-        finally:
-            self.end()
-            for number in fatal:
-                signal.signal(number, signal.SIG_DFL)
+        return ending_with(self.end)
 
     def _module(self) -> Module:
         """Return a copy of the module with forwarding roles, and with private timers."""

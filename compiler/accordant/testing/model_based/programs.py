@@ -92,6 +92,18 @@ class Process:
             "check that it handles this message and flushes its output, or raise --play-timeout",
         )
 
+    def post(self, envelope: Json) -> None:
+        """Queue an envelope as it is, for a program that runs in real time."""
+        self._unwritten += json.dumps(envelope).encode() + b"\n"
+
+    def poll(self) -> Iterator[Json]:
+        """Write what is queued, and yield what has been printed, without waiting."""
+        if self._process is None:
+            self._start()
+        self._transfer(0)
+        while (envelope := self._next_line()) is not None:
+            yield envelope
+
     def kill(self) -> str:
         """Kill the process and its children; return the end of their standard error."""
         with interrupts_later():
@@ -127,8 +139,7 @@ class Process:
     def _write(self, envelope: Json) -> int:
         number, body = next(self._ids), dict(envelope["body"])
         body.setdefault("msg_id", number)  # a played sender's own is kept
-        numbered = {**envelope, "body": body}
-        self._unwritten += json.dumps(numbered).encode() + b"\n"
+        self.post({**envelope, "body": body})
         return number
 
     def _sync(self, node: str) -> int:
@@ -137,20 +148,23 @@ class Process:
     def _lines(self, deadline: float) -> Iterator[Json]:
         """Yield the envelopes that the program prints until the deadline."""
         while (left := deadline - time.monotonic()) > 0:
-            end = self._unread.find(b"\n")
-            if end >= 0:
-                line = bytes(self._unread[:end])
-                del self._unread[: end + 1]
-                if line.strip():
-                    yield _parsed(line)
-            elif len(self._unread) > _LONGEST_LINE:
-                raise Misbehaved(
-                    "garbage", f"printed a line of more than {_LONGEST_LINE >> 20} MiB"
-                )
+            if (envelope := self._next_line()) is not None:
+                yield envelope
             else:
                 self._transfer(left)
         if self._unread.strip() and b"\n" not in self._unread:
             raise Misbehaved("hangs", f"printed {_quoted(self._unread)} without a line break")
+
+    def _next_line(self) -> Json:
+        """Return the next envelope that has been read, or None."""
+        while (end := self._unread.find(b"\n")) >= 0:
+            line = bytes(self._unread[:end])
+            del self._unread[: end + 1]
+            if line.strip():
+                return _parsed(line)
+        if len(self._unread) > _LONGEST_LINE:
+            raise Misbehaved("garbage", f"printed a line of more than {_LONGEST_LINE >> 20} MiB")
+        return None
 
     def _transfer(self, seconds: float) -> None:
         """Move what can be moved through the three pipes, waiting at most `seconds`."""
