@@ -278,6 +278,16 @@ class SimulateSettings(Settings):
     allow_omissions: bool = option(
         FLAG, "let that code ignore events, and omit messages and timers", False
     )
+    large_integers: bool = option(FLAG, "also give that code integers beyond 2^53", False)
+    maelstrom: bool = option(
+        FLAG,
+        "that code is an unmodified Maelstrom program: run it in real time, and check what its "
+        "clients see; MODULE may then be a spec",
+        False,
+    )
+    duration: float | None = option(
+        SECONDS, "with `--maelstrom`: the length of each run (default 15)"
+    )
     replay: Any = option(unchecked("FILE", Path), "replay this schedule instead of running seeds")
     save: bool | Path = option(
         kinds.OPTIONAL_FILE,
@@ -291,6 +301,18 @@ class SimulateSettings(Settings):
     def __post_init__(self) -> None:
         if self.play is None and (self.allow_omissions or self.play_timeout is not None):
             raise UsageError("--allow-omissions and --play-timeout need --play")
+        if self.play is None and (self.large_integers or self.maelstrom):
+            raise UsageError("--large-integers and --maelstrom need --play")
+        if self.duration is not None and not self.maelstrom:
+            raise UsageError("--duration needs --maelstrom")
+        if self.maelstrom and self.replay is not None:
+            raise UsageError("a run in real time cannot be replayed; give its seed to --first-seed")
+        unused = self.allow_omissions, self.large_integers, self.safety_only, self.on_demand
+        if self.maelstrom and (any(unused) or self.constants is not None):
+            raise UsageError(
+                "--maelstrom cannot be combined with --allow-omissions, --large-integers, "
+                "--safety-only, --on-demand or --constants"
+            )
         others = self.previous or self.mode or self.workers or self.check != "every"
         if self.play is not None and others:
             raise UsageError("--play cannot be combined with --from, --mode, --workers or --check")
