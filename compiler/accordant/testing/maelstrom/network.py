@@ -45,6 +45,7 @@ class Network:
         self._processes, self._random, self._to_client = processes, random, to_client
         self._services = services.Services()
         self._in_flight: list[tuple[float, int, Json]] = []
+        self._held: dict[str, list[Json]] = {node: [] for node in processes}
         self._polled = time.monotonic()
 
     def send(self, src: str, dest: str, body: Json) -> None:
@@ -52,9 +53,19 @@ class Network:
         envelope = {"id": len(self.log), "src": src, "dest": dest, "body": body}
         lost = src in self._processes and (src in self.apart) != (dest in self.apart)
         self.log.append((self.now, envelope, lost))
-        if not lost:
-            due = self.now + self._random.expovariate(1 / _LATENCY)
-            heappush(self._in_flight, (due, len(self.log), envelope))
+        if src in self._processes and dest in self._held:
+            self._held[dest].append(envelope)
+        elif not lost:
+            self._transmit(envelope)
+
+    def admit(self, node: str) -> None:
+        """Let a node hear the others. Before it has answered `init`, it may not know its name."""
+        for envelope in self._held.pop(node, ()):
+            self._transmit(envelope)
+
+    def _transmit(self, envelope: Json) -> None:
+        due = self.now + self._random.expovariate(1 / _LATENCY)
+        heappush(self._in_flight, (due, envelope["id"], envelope))
 
     def poll(self) -> None:
         """Deliver what is due, and route what the programs have printed. Raises `Misbehaved`."""

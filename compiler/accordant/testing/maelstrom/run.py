@@ -142,8 +142,13 @@ class Run:
         """Send each node a request that it must acknowledge before the load begins."""
         replies: dict[str, Json] = {}
         nodes, seconds = self._workload.nodes, max(self._plan.timeout, _STARTUP)
+
+        def answered(node: str, reply: Json) -> None:
+            replies[node] = reply
+            self.network.admit(node)
+
         for node in nodes:
-            self._send(node, body(node), partial(replies.__setitem__, node))
+            self._send(node, body(node), partial(answered, node))
         yield from self._until(self.network.now + seconds, lambda: len(replies) == len(nodes))
         for node in nodes:
             asked = body(node)["type"]
