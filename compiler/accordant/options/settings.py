@@ -366,3 +366,33 @@ class LogSettings(ConformanceSettings):
     )
     constants: Path | None = option(FILE, "for logs: the values of constants, as for `simulate`")
     search: int = option(COUNT, "for logs: how many steps to try for one line", 100_000)
+
+
+@dataclass(frozen=True, kw_only=True)
+class HistorySettings(Settings):
+    """The options of `check-history`."""
+
+    model: str | None = option(one_of("register", "kv", "mutex", "store"), "a built-in model")
+    spec: Path | None = option(SPEC, "a spec whose `object` is the model")
+    object: str | None = option(unchecked("NAME"), "the object, if the spec has several")
+    initial: str | None = option(
+        unchecked("JSON"), "the initial value of the model `register`, `kv` or `mutex`"
+    )
+    independent: bool = option(
+        FLAG, "each value begins with a key, and each key has an object of its own", False
+    )
+    search: int = option(COUNT, "how many steps of the model to try", 10_000_000)
+    timeout: float = option(SECONDS, TIME_LIMIT, 300.0)
+    save: bool | Path = option(
+        kinds.OPTIONAL_FILE,
+        "where to write the drawing of a violation (default: the history's name with .svg)",
+        False,
+    )
+
+    def __post_init__(self) -> None:
+        if (self.model is None) == (self.spec is None):
+            raise UsageError("give either --model (register, kv, mutex or store) or --spec")
+        if self.object is not None and self.spec is None:
+            raise UsageError("--object needs --spec")
+        if self.initial is not None and self.model in (None, "store"):
+            raise UsageError("--initial needs --model register, kv or mutex")
