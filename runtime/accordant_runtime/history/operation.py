@@ -83,12 +83,16 @@ def read(*paths: Path) -> list[Operation]:
 
 def _read(path: Path) -> list[Operation]:
     try:
-        lines = path.read_text("utf-8").splitlines()
+        return parse(path, path.read_text("utf-8"))
     except (OSError, UnicodeDecodeError) as error:
         raise HistoryError(f"{path}: {error}") from None
+
+
+def parse(path: Path, text: str) -> list[Operation]:
+    """Return the operations in the text of a file, in its order; raise HistoryError."""
     operations: list[Operation] = []
     ended = False
-    for number, line in enumerate(lines, 1):
+    for number, line in enumerate(text.splitlines(), 1):
         try:
             if ended:
                 raise HistoryError("there is data after the end line")
@@ -139,17 +143,18 @@ def decode(data: dict[str, Any]) -> Operation:
     return Operation(
         data["client"],
         data["operation"],
-        tuple(_frozen(argument) for argument in data["arguments"]),
+        tuple(frozen(argument) for argument in data["arguments"]),
         invoked,
         responded,
-        _frozen(data.get("result")),
+        frozen(data.get("result")),
     )
 
 
-def _frozen(value: object) -> object:
+def frozen(value: object) -> object:
+    """Return JSON data as an argument or result; raise HistoryError for an object."""
     match value:
         case list():
-            return tuple(_frozen(part) for part in value)
+            return tuple(frozen(part) for part in value)
         case dict():
             raise HistoryError("values must be strings, numbers, booleans, null or lists of these")
         case _:

@@ -6,7 +6,7 @@ microsecond are both to be read. Each bar is as long as its text needs; the axis
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from html import escape
 
@@ -54,8 +54,8 @@ def _value(value: object) -> str:
     return "(" + ", ".join(map(_value, value)) + ")" if isinstance(value, tuple) else repr(value)
 
 
-def draw(window: Window, part: object) -> str:
-    """Return the picture of a window as an SVG document."""
+def draw(window: Window, part: object, label: Callable[[int], str] | None = None) -> str:
+    """Return the picture of a window as an SVG document. `label` names a time on the axis."""
     shown = [*window.before, *window.operations]
     first = len(window.before)
     events = _events(shown)
@@ -83,7 +83,7 @@ def draw(window: Window, part: object) -> str:
         *_boundary(window, shown, rank, columns, TOP + ROW * len(lanes)),
         *(piece for bar in bars for piece in _bar(bar, columns, right)),
         *_order(marks, columns),
-        *_axis(events, columns, TOP + ROW * len(lanes)),
+        *_axis(events, columns, TOP + ROW * len(lanes), label),
         _text(LEFT, height - 12, LEGEND, "soft"),
     ]
     width = max(right + RIGHT, LEFT + CHARACTER * (len(LEGEND) + 2), 480.0)
@@ -204,8 +204,9 @@ def _text(x: float, y: float, words: str, kind: str = "") -> str:
 def _heading(window: Window, part: object) -> list[str]:
     wrong = "; ".join(text(window.operations[i]) for i in window.unplaced[:3])
     states = " or ".join(_value(state) for state in window.states)
+    key = "" if part is None else f"{_value(part)}: "
     return [
-        _text(LEFT, 22, f"{_value(part)}: no linearization explains these results", "title"),
+        _text(LEFT, 22, f"{key}no linearization explains these results", "title"),
         _text(LEFT, 40, f"cannot be linearized: {wrong}", "wrong"),
         _text(LEFT, 57, f"the state before the window: {states}", "soft"),
     ]
@@ -270,12 +271,17 @@ def _order(marks: Sequence[tuple[int, _Bar]], columns: Sequence[float]) -> list[
     return drawn
 
 
-def _axis(events: Sequence[tuple[int, int, int]], columns: Sequence[float], y: float) -> list[str]:
+def _axis(
+    events: Sequence[tuple[int, int, int]],
+    columns: Sequence[float],
+    y: float,
+    name: Callable[[int], str] | None,
+) -> list[str]:
     """Draw the times of events, in milliseconds after the first, as far as there is room."""
     drawn = []
     free = 0.0
     for n, (time, _, _) in enumerate(events):
-        label = f"{(time - events[0][0]) / 1e6:.3f} ms"
+        label = name(time) if name else f"{(time - events[0][0]) / 1e6:.3f} ms"
         if columns[n] >= free:
             x = columns[n]
             drawn.append(f'<line x1="{x:.1f}" y1="{y + 2}" x2="{x:.1f}" y2="{y + 8}" class="cut"/>')

@@ -1,0 +1,44 @@
+"""The document of `check-history`."""
+
+from accordant.document.common import Document, Record
+
+
+class ShownOperation(Record, frozen=True):
+    """An operation that is invoked in `line`, and in a history of events completed in `end_line`.
+
+    `order` is its place in a longest valid order. It is `unexplained` if it has a result but no
+    such place.
+    """
+
+    line: int
+    end_line: int | None
+    client: str
+    text: str
+    order: int | None
+    unexplained: bool
+
+
+class Window(Record, frozen=True):
+    """Operations on a `key` that no order explains from any of the `states`. `drawing` is SVG."""
+
+    key: str | None
+    states: list[str]
+    operations: list[ShownOperation]
+    drawing: str
+
+
+class HistoryCheck(Document, frozen=True, kw_only=True, tag="check-history"):
+    """The result of `check-history`; `protocol` is the model or object.
+
+    Some `operations` have `failed` without an effect, or are `indeterminate`. A violation has a
+    `window`, whose drawing may be `saved`. An unknown result has a `reason`.
+    """
+
+    operations: int
+    failed: int
+    indeterminate: int
+    keys: int
+    seconds: float
+    reason: str | None
+    window: Window | None
+    saved: str | None
