@@ -57,6 +57,7 @@ CLAIMS = {
     "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=2"},
     "tests/examples/test_documentation.py": {"docs/embedding.md#examples": "console"},
     "tests/conformance/test_command.py": {"docs/existing-code.md#logs": "console python=2"},
+    "tests/history/test_command.py": {"docs/existing-code.md#client-histories": "console"},
     "tests/kv/test_moving.py": {"docs/kv.md": "python=1"},
     "tests/testing/test_javascript.py": {"docs/existing-code.md#model-based-testing": "sh=1"},
     "tests/testing/test_objects.py": {"docs/existing-code.md#model-based-testing": "python=1"},

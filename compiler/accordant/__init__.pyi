@@ -3,6 +3,7 @@ from accordant_runtime.load import LoadError
 
 from accordant.api.functions import (
     build,
+    check_history,
     check_log,
     check_proof,
     check_trace,
@@ -17,6 +18,7 @@ from accordant.api.results import (
     Claim,
     Execution,
     ExploreResult,
+    HistoryResult,
     InferResult,
     Instance,
     LogResult,
@@ -45,6 +47,7 @@ __all__ = [
     "Difference",
     "Execution",
     "ExploreResult",
+    "HistoryResult",
     "InferResult",
     "Instance",
     "InternalError",
@@ -62,6 +65,7 @@ __all__ = [
     "ValidateResult",
     "VerifyResult",
     "build",
+    "check_history",
     "check_log",
     "check_proof",
     "check_trace",

@@ -12,6 +12,7 @@ from accordant.api.result_cache import ResultCache
 from accordant.api.results import (
     BuildResult,
     ExploreResult,
+    HistoryResult,
     InferResult,
     LogResult,
     ProofResult,
@@ -25,6 +26,7 @@ from accordant.options.settings import (
     BuildSettings,
     CheckProofSettings,
     ExploreSettings,
+    HistorySettings,
     InferSettings,
     LogSettings,
     Mode,
@@ -299,6 +301,29 @@ def check_log(
     from accordant.pipeline.check_log import check_log as pipeline
 
     return cast(LogResult, run(pipeline, logs, settings, progress))
+
+
+def check_history(
+    history: PathLike,
+    *,
+    model: str | None = None,
+    spec: PathLike | None = None,
+    object: str | None = None,
+    initial: str | None = None,
+    independent: bool = False,
+    search: int = HistorySettings.search,
+    timeout: float = HistorySettings.timeout,
+    save: bool | PathLike = False,
+    progress: Callback | None = None,
+) -> HistoryResult:
+    """Check that the client history in a file is linearizable.
+
+    Give a built-in `model`, or a `spec` with an `object`. `initial` is JSON text.
+    """
+    settings = HistorySettings.of(locals())
+    from accordant.pipeline.check_history import check_history as pipeline
+
+    return cast(HistoryResult, run(pipeline, path_of("history", history), settings, progress))
 
 
 def _spec(given: PathLike) -> Path:

@@ -365,6 +365,15 @@ class LogResult(TraceResult):
     allowed: tuple[str, ...]
 
 
+class HistoryResult(Result):
+    """The result of `check_history`. A violation has a `drawing`, as SVG."""
+
+    command = "check-history"
+    status: Literal["linearizable", "violation", "unknown"]
+    operations: int
+    drawing: str | None
+
+
 def result_of(document: common.Document, extras: Extras) -> Result:
     """Return a document as the result of its function."""
     kind, attributes = _attributes(document, dict(extras.objects))
@@ -376,7 +385,7 @@ def result_of(document: common.Document, extras: Extras) -> Result:
 
 def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], dict[str, Any]]:
     """Return the class of a document's result, and its attributes; `own` are no data."""
-    from accordant.document import modules, proofs, runs
+    from accordant.document import histories, modules, proofs, runs
 
     match d:
         case proofs.Verification():
@@ -410,5 +419,8 @@ def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], 
             own["line"] = None if d.place is None else (d.place.file, d.place.line)
             own["allowed"] = tuple(d.allowed or ())
             return LogResult, dict(own, steps=d.steps, detail=d.detail or "")
+        case histories.HistoryCheck():
+            drawing = d.window and d.window.drawing
+            return HistoryResult, dict(own, operations=d.operations, drawing=drawing)
         case _:
             raise TypeError(f"no function returns a {type(d).__name__}")

@@ -136,3 +136,13 @@ def check_trace(options: Namespace) -> int:
                 raise UsageError(f"{name} is for traces of Accordant nodes, not for other logs")
         run(check_log, files, settings_of(settings.LogSettings, options, nodes=nodes), shown)
     return shown.exit_code
+
+
+def check_history(options: Namespace) -> int:
+    """Run `accordant check-history`."""
+    from accordant.pipeline.check_history import check_history
+
+    with output(options, "check-history") as shown:
+        chosen = settings_of(settings.HistorySettings, options, save=getattr(options, "save", True))
+        run(check_history, options.file, chosen, shown)
+    return shown.exit_code

@@ -5,7 +5,7 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from accordant.document import modules, proofs, runs
+from accordant.document import histories, modules, proofs, runs
 from accordant.document.common import SCHEMA_VERSION, Error, Record
 
 Printed: TypeAlias = (
@@ -21,6 +21,7 @@ Printed: TypeAlias = (
     | runs.TraceCheck
     | runs.LogCheck
     | runs.Torture
+    | histories.HistoryCheck
     | Error
 )
 """The documents that a command can print."""

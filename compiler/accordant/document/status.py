@@ -12,7 +12,7 @@ EXIT_CODES: Final[Mapping[str, int]] = {
     **dict.fromkeys(("unknown", "undecided", UNFINISHED), 3),
     **dict.fromkeys(("nothing claimed", "nothing checked"), 4),
     **dict.fromkeys(("safe after a full stop", "safe to roll"), 0),
-    **dict.fromkeys(("kept", "as expected", "proved", "holds", "confirmed"), 0),
+    **dict.fromkeys(("kept", "as expected", "proved", "holds", "confirmed", "linearizable"), 0),
     **dict.fromkeys(("no violation", "conforms", "validated", "written", "current"), 0),
 }
 """The exit code of each status, the worst first."""

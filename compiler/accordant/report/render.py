@@ -7,7 +7,9 @@ from dataclasses import replace
 
 from accordant.document import modules, proofs, runs
 from accordant.document.common import Document
+from accordant.document.histories import HistoryCheck
 from accordant.report.ci.outcome import Outcome
+from accordant.report.histories import history_lines, history_outcome, history_part
 from accordant.report.html.document import Execution, Part, Spec, Tone
 from accordant.report.text import (
     build,
@@ -49,6 +51,8 @@ def text(document: Document, details: bool = False) -> str:
             lines = trace.trace_lines(document)
         case runs.LogCheck():
             lines = logs.log_lines(document)
+        case HistoryCheck():
+            lines = history_lines(document)
         case runs.Running():
             lines = ()
         case _:
@@ -82,6 +86,8 @@ def outcomes(document: Document) -> list[Outcome]:
             found = of_runs.of_log(document)
         case runs.Torture():
             found = torture.of_torture(document)
+        case HistoryCheck():
+            return [history_outcome(document)]
         case runs.Running():
             return []
         case _:
@@ -113,6 +119,8 @@ def part(document: Document, tone: Tone, spec: Spec | None, steps: Execution | N
             found = of_runs.trace_part(document)
         case runs.Torture():
             found = torture.torture_part(document)
+        case HistoryCheck():
+            return history_part(document, tone)
         case runs.Running(done=done, seeds=seeds):
             summary = f"{done:,} of {plural(seeds, 'seed')}, {plural(document.steps, 'step')}"
             return Part(document.protocol, "open", "not finished", summary)
