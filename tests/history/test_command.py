@@ -133,6 +133,10 @@ def test_keys_are_kept_apart(options):
         assert check([{**event, "key": key} for event, key in keys], **options).status == status
 
 
+def test_json_has_one_kind_of_number():
+    assert check("0 write 1 -> 1; 1 read -> 1.0", model="register").status == "linearizable"
+
+
 def test_a_recorded_history():
     for found, status in ("v", "linearizable"), (None, "violation"):
         write, read = ("a", "set", ("k", "v"), 1, 2, True), ("b", "get", ("k",), 3, 4, found)
@@ -197,6 +201,11 @@ def test_bad_input_is_located(text, message):
 def test_a_model_that_does_not_fit(options, message):
     with pytest.raises(accordant.UsageError, match=message):
         check("0 dequeue -> 1", **options)
+
+
+def test_a_value_must_have_its_type():
+    with pytest.raises(accordant.UsageError, match="h:1: `item` of `Enqueue`"):
+        check("0 enqueue null -> null", spec=SPECS / "queue.accord")
 
 
 def test_edn():

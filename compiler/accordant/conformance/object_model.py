@@ -6,6 +6,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from itertools import count
 from typing import Any, cast
 
+from accordant_runtime.codec import CodecError
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.history.builtin import Call, Keyed, Shown, shown, spread
 from accordant_runtime.history.formats import Entry
@@ -42,7 +43,7 @@ class ObjectModel(Keyed):
         self._numbers = count(1)
 
     def call(self, entry: Entry, is_event: bool) -> Call:
-        """Translate an entry; raise `ModelError` or `CodecError`."""
+        """Translate an entry; raise `ModelError`."""
         if (name := self._names[entry.name]) is None:
             raise ModelError(f"the object has no `{entry.name}`; it has {', '.join(self._outputs)}")
         known = {} if self._by is None else {self._by: next(self._numbers)}
@@ -94,7 +95,10 @@ class ObjectModel(Keyed):
             case _:
                 values = spread(values, names, f"`{class_.__name__}`", is_event)
                 fields = dict(zip(names, values, strict=True))
-        return self._codec.decode_fields(class_, fields | known)
+        try:
+            return self._codec.decode_fields(class_, fields | known)
+        except CodecError as error:
+            raise ModelError(str(error)) from None
 
     def _fields(self, class_: Any) -> list[str]:
         return [name.rstrip("_") or name for name in self._codec.types.of_class(class_).names]

@@ -6,7 +6,6 @@ import json
 from collections.abc import Hashable, Sequence
 from typing import Any, Protocol
 
-from accordant_runtime.codec import CodecError
 from accordant_runtime.history.formats import Entry, History
 from accordant_runtime.history.model import KeyValue, ModelError, SequentialModel
 from accordant_runtime.history.operation import Operation, frozen
@@ -36,7 +35,7 @@ class Model(SequentialModel, Protocol):
     """A model that can read the entries of a history."""
 
     def call(self, entry: Entry, is_event: bool) -> Call:
-        """Translate an entry; raise `ModelError` or `CodecError`."""
+        """Translate an entry; raise `ModelError`."""
 
 
 def spread(values: list[Any], names: Sequence[str], what: str, is_event: bool) -> list[Any]:
@@ -153,7 +152,7 @@ def operations_of(history: History, model: Model) -> list[tuple[Operation, int]]
     for one in history.entries:
         try:
             arguments, result = model.call(one, history.lines is not None)
-        except (ModelError, CodecError) as error:
+        except ModelError as error:
             raise history.error(one.line, error) from None
         if one.responded is not None or one.name not in model.reads:
             times = one.invoked, one.responded

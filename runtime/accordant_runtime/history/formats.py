@@ -95,10 +95,15 @@ def _add_operations(history: History, text: str, independent: bool) -> None:
 
 def _json(text: str) -> Iterator[tuple[int, Any]]:
     """Yield the objects of JSON Lines, or of one array."""
-    decoder, end = json.JSONDecoder(), 0
+    decoder, end = json.JSONDecoder(parse_float=_number), 0
     while (gap := _BETWEEN.match(text, end)) and gap.end() < len(text):
         found, end = decoder.raw_decode(text, gap.end())
         yield gap.end(), found
+
+
+def _number(text: str) -> float:
+    """Return `1.0` as 1: JSON has one kind of number, which languages print differently."""
+    return int(number) if (number := float(text)).is_integer() else number
 
 
 def _numbered(text: str, values: Iterable[tuple[int, Any]]) -> Iterator[tuple[int, Any]]:
