@@ -10,7 +10,7 @@ import signal
 import tempfile
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final, TypeAlias, cast
@@ -49,6 +49,45 @@ def implementation_of(name: str, given: Player) -> Implementation:
     if parts and all(isinstance(part, str | os.PathLike) for part in parts):
         return Program(tuple(os.fspath(part) for part in parts))
     raise PlayError(f"--play {name}: expected a command or FILE.py:CLASS")
+
+
+def with_small_integers(module: Module) -> Module:
+    """Return a copy of a module whose random integers, and their sums, are exact as doubles."""
+    _, *literals = Types(module).table.get("int", ("integer",))
+    return _with_types(module, {"int": ("small integer", *literals)})
+
+
+def _with_types(original: Module, types: Mapping[str, object]) -> Module:
+    """Return a copy of a module with these entries in its type table."""
+    table, module = Types(original).table, ModuleType(original.__name__)
+    names = vars(module)
+    names.update(vars(original))
+    name = next((name for name, value in names.items() if value is table), "TYPES")
+    names[name] = {**table, **types}
+    return cast(Module, module)
+
+
+@contextmanager
+def ending_with(end: Callable[[], None]) -> Iterator[None]:
+    """Call `end` after the body, also if a signal terminates this process."""
+
+    def terminate(number: int, frame: object) -> None:
+        end()
+        signal.signal(number, signal.SIG_DFL)
+        signal.raise_signal(number)
+
+    fatal = []
+    if threading.current_thread() is threading.main_thread():
+        signals = signal.SIGTERM, signal.SIGHUP
+        fatal = [n for n in signals if signal.getsignal(n) is signal.SIG_DFL]
+    for number in fatal:
+        signal.signal(number, terminate)
+    try:
+        yield
+    finally:
+        end()
+        for number in fatal:
+            signal.signal(number, signal.SIG_DFL)
 
 
 class Cast:
@@ -111,41 +150,20 @@ class Cast:
                 shutil.rmtree(self._directory, ignore_errors=True)
                 self._directory = None
 
-    @contextmanager
-    def running(self) -> Iterator[None]:
+    def running(self) -> AbstractContextManager[None]:
         """End the played nodes after the body, also if a signal terminates this process."""
-
-        def terminate(number: int, frame: object) -> None:
-            self.end()
-            signal.signal(number, signal.SIG_DFL)
-            signal.raise_signal(number)
-
-        fatal = []
-        if threading.current_thread() is threading.main_thread():
-            signals = signal.SIGTERM, signal.SIGHUP
-            fatal = [n for n in signals if signal.getsignal(n) is signal.SIG_DFL]
-        for number in fatal:
-            signal.signal(number, terminate)
-        try:
-            yield
-        finally:
-            self.end()
-            for number in fatal:
-                signal.signal(number, signal.SIG_DFL)
+        return ending_with(self.end)
 
     def _module(self) -> Module:
         """Return a copy of the module with forwarding roles, and with private timers."""
-        generated, table = self.generated, Types(self.generated).table
-        module = ModuleType(generated.__name__)
+        generated, timer = self.generated, PrivateTimer.__name__
+        types = {"timer text": ("opaque",), timer: ("timer", {"text": "timer text"})}
+        module = _with_types(generated, types)
         names = vars(module)
-        names.update(vars(generated))
-        timer = PrivateTimer.__name__
-        types = {**table, "timer text": ("opaque",), timer: ("timer", {"text": "timer text"})}
-        names[next((name for name, value in names.items() if value is table), "TYPES")] = types
         private = {(role, "(private)"): PrivateTimer for role in generated.ROLES}
         names["TIMERS"] = {**generated.TIMERS, **private}
         names["ROLES"] = {name: self._role(class_) for name, class_ in generated.ROLES.items()}
-        return cast(Module, module)
+        return module
 
     def _role(self, generated: Any) -> type:
         """Return the class of a role. Played nodes keep only the constants of the generated one."""
