@@ -80,6 +80,7 @@ VALUES = {
 ELSEWHERE = {
     "accordant cluster replace raft s3 --data repair": "tests/cluster/test_documentation.py",
     "accordant infer lock.accord": "tests/test_readme.py",
+    "python -m benchmarks.export tla2tools.jar": "tests/export/test_tla.py",
 }
 """Commands that need files or a running cluster, and the test that has them."""
 

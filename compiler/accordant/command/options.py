@@ -51,6 +51,7 @@ def command_line() -> argparse.ArgumentParser:
     _pipeline_options(commands)
     _step_options(commands)
     _show_options(commands)
+    _export_options(commands)
     _node_options(commands)
     _certs_options(commands)
     _format_options(commands)
@@ -193,6 +194,26 @@ def _show_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="whether the proof obligations lie in the decidable fragment (EPR)",
     )
     parser.set_defaults(run=lazily("show"))
+
+
+def _export_options(commands: argparse._SubParsersAction[Parser]) -> None:
+    parser = commands.add_parser(
+        "export",
+        help="translate a spec to TLA+",
+        description=(
+            "Write a spec's model and safety properties as a TLA+ module, and one finite instance "
+            "as a configuration for TLC. Exit code 2: the spec uses what has no translation."
+        ),
+    )
+    parser.add_argument("file", type=library.spec, metavar="SPEC")
+    parser.add_argument("--tla", action="store_true", required=True, help="export to TLA+")
+    parser.add_argument(
+        "--size",
+        metavar="NAME=N,…",
+        help="the instance, as for `explore` (default: two nodes per role, or what claims need)",
+    )
+    parser.directory("--output", "output directory (default: the current directory)", Path())
+    parser.set_defaults(run=lazily("export"))
 
 
 def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:

@@ -1,0 +1,1 @@
+"""A model in other tools' languages: a TLA+ module, with a configuration for TLC."""
