@@ -11,6 +11,7 @@ import pytest
 from accordant import library
 
 from tests.command.running import ONCE, run
+from tests.command.test_documentation import rejected
 
 
 @pytest.mark.ci
@@ -46,6 +47,19 @@ def test_the_outbox_test_fails_if_a_duplicate_is_shipped(work: Path) -> None:
     )
     assert "2 failed" in done.stdout
     assert "once in the code, not in the model" in done.stdout
+
+
+@pytest.mark.ci
+def test_agents_get_instructions_unless_the_project_has_its_own(work: Path) -> None:
+    assert run("init", "first").code == 0
+    text = (work / "AGENTS.md").read_text()
+    assert "`accordant verify first.accord`" in text
+    assert "`generated/first.py`" in text
+    assert rejected(text) == []
+    (work / "AGENTS.md").write_text("mine")
+    result = run("init", "second")
+    assert (result.code, (work / "AGENTS.md").read_text()) == (0, "mine")
+    assert "AGENTS.md: left unchanged" in result.out
 
 
 def test_nothing_is_written_over(work: Path) -> None:

@@ -58,6 +58,7 @@ def verify(
     profile: bool = False,
     details: bool = False,
     save_executions: PathLike | None = None,
+    itf: PathLike | None = None,
     check: bool = False,
     certificate: PathLike | None = None,
     jobs: int | None = None,
@@ -147,6 +148,7 @@ def explore(
     symmetry: bool = True,
     resume: bool = False,
     save_executions: PathLike | None = None,
+    itf: PathLike | None = None,
     workers: str | None = None,
     progress: Callback | None = None,
 ) -> ExploreResult:

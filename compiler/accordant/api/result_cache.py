@@ -37,9 +37,8 @@ class ResultCache:
 
     def __init__(self, settings: VerifySettings, paths: Iterable[Path]) -> None:
         self._settings = settings
-        bypassed = (
-            settings.only or settings.save_executions or settings.profile or settings.rechecks
-        )
+        saves = settings.save_executions or settings.itf
+        bypassed = settings.only or saves or settings.profile or settings.rechecks
         modules = any(path.suffix == ".py" for path in settings.previous)
         usable = settings.cache is not False and not bypassed and not modules
         self._contents = {path: _content(path) for path in paths if usable}

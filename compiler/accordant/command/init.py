@@ -28,6 +28,10 @@ def run(options: argparse.Namespace) -> int:
     requirements, needed = Path("requirements.txt"), installed_requirement()
     if not os.path.lexists(requirements):
         files[requirements] = f"{needed.text}pytest\n"
+    agents = Path("AGENTS.md")
+    if not os.path.lexists(agents):
+        template = Template((library.ROOT_OF_STARTERS / agents).read_text("utf-8"))
+        files[agents] = template.substitute(name=name, module=module.as_posix())
     try:
         for path, text in files.items():
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -35,6 +39,8 @@ def run(options: argparse.Namespace) -> int:
             print(f"{path}: written", flush=True)
     except OSError as error:
         raise UsageError(f"cannot write {error.filename}: {error.strerror}") from None
+    if agents not in files:
+        print(f"{agents}: left unchanged; tell coding agents there to read `accordant guide`")
     if requirements not in files:
         print(f"{requirements}: left unchanged; the workflow needs these lines in it:")
         print(f"{needed.text}pytest")
@@ -48,7 +54,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def _files(kind: str, name: str, module: Path) -> dict[Path, str]:
-    """Return the texts of all files, but for the requirements."""
+    """Return the texts of the files that are named after the protocol."""
     folder = library.ROOT_OF_STARTERS
     title = "".join(part.capitalize() for part in name.split("_"))
     spec = (folder / f"{kind}.accord").read_text("utf-8")

@@ -261,7 +261,7 @@ def _init_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="create a project with a small verified protocol and a test",
         description=(
             "Write a spec, its generated module, a test that runs it in the simulator and as "
-            "processes, and a CI workflow to the current directory."
+            "processes, a CI workflow, and an AGENTS.md for coding agents to the current directory."
         ),
     )
     parser.add_argument(
@@ -323,6 +323,11 @@ def _explain_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     parser.add_argument("codes", nargs="*", metavar="CODE")
     parser.set_defaults(run=lazily("explain"))
+    commands.add_parser(
+        "guide",
+        help="print a short guide to the language",
+        description="Print a guide to the language in Markdown, short enough for a prompt.",
+    ).set_defaults(run=lazily("guide"))
 
 
 def _format_options(commands: argparse._SubParsersAction[Parser]) -> None:

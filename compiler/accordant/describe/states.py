@@ -113,7 +113,7 @@ class Painter:
             {place: value for place, value, _ in entries},
             tuple(self._records(structure)),
             {place: default for place, _, default in entries if default is not None},
-            tuple(self._pending(structure)),
+            tuple(f"pending {self.record('sent', *copy)}" for copy in self.pending(structure)),
         )
 
     def lines(self, picture: Picture) -> list[str]:
@@ -239,11 +239,11 @@ class Painter:
             case StoredVariant(symbols=symbols, shape=shape):
                 return self.flat(shape, tuple(value_at(s, prefix, structure) for s in symbols))
             case StoredOption(symbol=symbol, content=content):
-                rows = self._below(symbol, prefix, structure)
+                rows = self.below(symbol, prefix, structure)
                 texts = [f"some {self.flat(content, row)}" for row in rows]
                 return " or ".join(texts) if texts else "none"
             case StoredSet(symbol=symbol, element=element):
-                rows = self._below(symbol, prefix, structure)
+                rows = self.below(symbol, prefix, structure)
                 return "{" + ", ".join(self.flat(element, row) for row in rows) + "}"
             case StoredProduct(parts=parts, record=record):
                 values = ", ".join(self._value(part, prefix, structure) for part in parts)
@@ -252,7 +252,7 @@ class Painter:
                 raise AssertionError("a map inside a value that is shown whole")
         assert_never(stored)
 
-    def _below(self, symbol: Symbol, prefix: Row, structure: Structure) -> list[Row]:
+    def below(self, symbol: Symbol, prefix: Row, structure: Structure) -> list[Row]:
         """Return the ends of the rows that begin with `prefix`, in the order of the carriers."""
         sorts = symbol.arguments[len(prefix) :]
         found = [
@@ -276,7 +276,7 @@ class Painter:
 
     def recorded(self, history: History, structure: Structure) -> list[Row]:
         """Return the rows of a history, in the order of the carriers."""
-        return self._below(history.symbol, (), structure)
+        return self.below(history.symbol, (), structure)
 
     def _records(self, structure: Structure) -> Iterator[str]:
         for verb, layout in self.signatures():
@@ -284,7 +284,8 @@ class Painter:
                 for row in self.recorded(history, structure):
                     yield f"{verb} {self.record(verb, layout, history, row)}"
 
-    def _pending(self, structure: Structure) -> Iterator[str]:
+    def pending(self, structure: Structure) -> list[tuple[SignatureLayout, History, Row]]:
+        """Return the messages in flight as rows of histories, those of a fifo link in order."""
         found = []
         layouts = {layout.name: layout for layout in self.model.messages}
         for pending in (one for link in self.model.links for one in link.pending):
@@ -298,9 +299,10 @@ class Painter:
                     ranks = _rank(sorts, row, structure)
                     order = sorts[0].name, sorts[1].name, ranks[:2], ranks[pending.position]
                     rounds = [row[loop.columns[0]] for loop in pending.loops if loop.ordered]
-                    text = f"pending {self.record('sent', layout, direct, message)}"
-                    found.append((order, rounds, pending.statement, text))
-        return (text for *_, text in sorted(found))
+                    copy = layout, direct, message
+                    key = order, rounds, pending.statement, self.record("sent", *copy)
+                    found.append((key, copy))
+        return [copy for _, copy in sorted(found, key=lambda entry: entry[0])]
 
     def record(self, verb: str, layout: SignatureLayout, history: History, row: Row) -> str:
         """Return a row of a history as text, without the verb."""

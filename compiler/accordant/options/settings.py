@@ -69,6 +69,10 @@ def _save_executions() -> Any:
     return option(DIRECTORY, "save each execution found as a schedule for `simulate --replay`")
 
 
+def _itf() -> Any:
+    return option(DIRECTORY, "save each execution found as an ITF trace, for other tools")
+
+
 @dataclass(frozen=True, kw_only=True)
 class Settings:
     """Options whose values are checked."""
@@ -141,6 +145,7 @@ class VerifySettings(ProofSettings):
         FLAG, "if the proof fails, print all verdicts and whole states, not a summary", False
     )
     save_executions: Path | None = _save_executions()
+    itf: Path | None = _itf()
     check: bool = option(
         FLAG, "check the verdicts again, with the independent proof checker and interpreter", False
     )
@@ -220,6 +225,7 @@ class ExploreSettings(Settings):
         FLAG, "continue from the checkpoint of an interrupted or timed-out search", False
     )
     save_executions: Path | None = _save_executions()
+    itf: Path | None = _itf()
     workers: str | None = _workers()
 
 

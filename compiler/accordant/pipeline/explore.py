@@ -47,8 +47,8 @@ def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Explorati
     confirmed(one.model, found.found)
     document = exploration(one, found, _status(one, found, sizes), operations)
     call.report(document, Extras(one.source, warnings))
-    if settings.save_executions is not None and found.found is not None:
-        save(settings.save_executions, one, [(found.found.name, found.found)], call.warn)
+    if found.found is not None:
+        save(settings, one, [(found.found.name, found.found)], call.warn)
     if found.ending == "interrupted":  # the search has caught it in order to save its state
         raise KeyboardInterrupt
     return document

@@ -100,8 +100,7 @@ def _verify(
     if _is_settled(report) and (upgrade is None or upgrade.is_settled):
         cached = [replace(o, by="cache") if o.by == "solver" else o for o in document.obligations]
         keep(replace(document, obligations=cached), extras)
-    if settings.save_executions is not None:
-        _save(settings.save_executions, one, report, upgrade, call)
+    _save(settings, one, report, upgrade, call)
     return document
 
 
@@ -172,19 +171,19 @@ def _is_settled(report: Report) -> bool:
 
 
 def _save(
-    directory: Path, one: Compiled, report: Report, upgrade: Checked | None, call: Call
+    settings: VerifySettings, one: Compiled, report: Report, upgrade: Checked | None, call: Call
 ) -> None:
-    """Write each execution that was found as a schedule for `simulate --replay`."""
-    save_executions(directory, one, _executions(report), call.warn)
+    """Write each execution that was found, in the formats that the settings ask for."""
+    save_executions(settings, one, _executions(report), call.warn)
     if upgrade is None:
         return
     if upgrade.unsafe is not None:
         index, alone = upgrade.unsafe
-        save_executions(directory, upgrade.plan.old[index], [(alone.name, alone)], call.warn)
+        save_executions(settings, upgrade.plan.old[index], [(alone.name, alone)], call.warn)
     for mode, found in upgrade.attempts.items():
         if found.execution is not None:
             named = [(f"{mode}-{found.execution.name}", found.execution)]
-            save_executions(directory, found.composed, named, call.warn)
+            save_executions(settings, found.composed, named, call.warn)
 
 
 def _executions(report: Report) -> Iterator[tuple[str, Reachable]]:

@@ -1,0 +1,164 @@
+"""Executions in the Informal Trace Format (ITF) of Apalache and Quint: values as JSON data."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Any, TypeAlias, assert_never, cast
+
+from accordant.describe.clocks import deadlines, readings
+from accordant.describe.executions import describe_steps
+from accordant.describe.states import Painter, map_keys, value_at
+from accordant.finite.naming import set_rows
+from accordant.finite.operations import rank
+from accordant.finite.structure import Row, Structure, Value
+from accordant.model import layout
+from accordant.model.sorts import IntegerSort, ListSort, MapSort, SetSort
+from accordant.model.system import Model
+from accordant.model.term import BOOL, Sort
+from accordant.verdict import Reachable
+
+Itf: TypeAlias = Any
+"""A value, as data for JSON."""
+
+
+def itf_trace(model: Model, execution: Reachable, source: str) -> dict[str, Itf]:
+    """Return an execution of the spec at `source`, with every variable in every state."""
+    trace, lasso = execution.trace, execution.endless
+    painter = Painter(model, trace.states[0], trace.named)
+    actions = ("init", *(step.action.name for step in trace.steps))
+    texts = ("", *map(str, describe_steps(model, trace)))
+    states = [
+        {
+            "#meta": {"index": index},
+            "mbt::actionTaken": actions[index],
+            "accordant::step": texts[index],
+            **dict(_State(painter, state).variables()),
+        }
+        for index, state in enumerate(trace.states)
+    ]
+    meta = {"generator": "accordant", "format": "ITF", "source": source, "claim": execution.name}
+    where = [*painter.elements(trace.states[0]), *(f"{n} = {v}" for n, v in trace.parameters)]
+    loop = {}
+    if lasso is not None and lasso.raised:  # ITF's loop returns to the same state
+        where.append(f"the steps after state {lasso.again} repeat with greater values")
+    elif lasso is not None:
+        loop["loop"] = lasso.again
+    return {
+        "#meta": meta | {"description": "; ".join(where)},
+        "vars": [*states[0]][1:],
+        "states": states,
+        **loop,
+    }
+
+
+class _State:
+    def __init__(self, painter: Painter, state: Structure) -> None:
+        self._painter, self._state = painter, state
+        self._sorts = {declared.sort: declared for declared in painter.model.sorts}
+
+    def variables(self) -> Iterator[tuple[str, Itf]]:
+        painter, model, state = self._painter, self._painter.model, self._state
+        for role in (*model.roles, model.ghosts):
+            for one in role.variables:
+                if role.sort is None:
+                    yield one.name, self._stored(one.stored, ())
+                else:
+                    entries = [
+                        (self._value(role.sort, node), self._stored(one.stored, (node,)))
+                        for node in state.carriers[role.sort]
+                    ]
+                    yield f"{role.name}.{one.name}", _map(entries)
+        for verb, signature in painter.signatures():
+            if signature.histories:
+                rows = ((h, row) for h in signature.histories for row in painter.recorded(h, state))
+                records = [self._record(verb, signature, *row) for row in rows]
+                yield f"{verb}.{signature.name}", {"#set": records}
+        if any(link.pending for link in model.links):
+            copies = painter.pending(state)
+            records = [_case(copy[0].name, self._record("sent", *copy)) for copy in copies]
+            yield "accordant::pending", records
+        if model.clocks is not None:
+            times = (read(model, state, painter.naming) for read in (readings, deadlines))
+            yield "accordant::clocks", _map(pair for pairs in times for pair in pairs)
+
+    def _record(
+        self, verb: str, signature: layout.SignatureLayout, history: layout.History, row: Row
+    ) -> Itf:
+        record = {"from" if verb == "sent" else "at": self._value(history.sender, row[0])}
+        if verb == "sent" and history.receiver is not None:
+            record["to"] = self._value(history.receiver, row[1])
+        elif verb == "sent" and history.broadcast_to is not None:
+            record["to"] = f"every {history.broadcast_to.name}"
+        fields = {}
+        for field, some, columns in signature.split(history, row):
+            content = [self._flat(field.shape, columns)] if some else []
+            fields[field.name] = _option(content) if field.optional else content[0]
+        return record | {"fields": fields}
+
+    def _stored(self, stored: layout.Stored, prefix: Row) -> Itf:
+        state = self._state
+        match stored:
+            case layout.StoredLeaf(symbol):
+                return self._value(symbol.result, value_at(symbol, prefix, state))
+            case layout.StoredVariant(symbols, variant):
+                return self._flat(variant, tuple(value_at(s, prefix, state) for s in symbols))
+            case layout.StoredOption(symbol, shape) | layout.StoredSet(symbol, shape):
+                rows = [self._flat(shape, r) for r in self._painter.below(symbol, prefix, state)]
+                return {"#set": rows} if isinstance(stored, layout.StoredSet) else _option(rows)
+            case layout.StoredProduct():
+                return _product(stored, [self._stored(part, prefix) for part in stored.parts])
+            case layout.StoredMap(key, value):
+                keys = map_keys(stored, prefix, state)
+                return _map((self._flat(key, k), self._stored(value, prefix + k)) for k in keys)
+        assert_never(stored)
+
+    def _flat(self, shape: layout.Flat, row: Iterable[Value]) -> Itf:
+        columns = iter(row)
+        match shape:
+            case layout.Leaf(sort):
+                return self._value(sort, next(columns))
+            case layout.Product(parts):
+                return _product(shape, [self._flat(part, columns) for part in parts])
+            case layout.Variant():
+                tag = self._value(shape.tag, next(columns))
+                cases = [self._flat(case, columns) for case in shape.cases]
+                if shape.name is None:
+                    return _option(cases if tag else [])
+                return _case(tag, cases[shape.labels.index(tag)])
+        assert_never(shape)
+
+    def _value(self, sort: Sort, value: Value) -> Itf:
+        if sort == BOOL:
+            return bool(value)
+        rows = cast(Any, value)
+        match declared := self._sorts[sort]:
+            case IntegerSort():
+                return {"#bigint": str(value)}
+            case SetSort():
+                rows = sorted(set_rows(declared, self._state, value), key=rank)
+                return {"#set": [self._flat(declared.element, row) for row in rows]}
+            case ListSort():
+                return [self._flat(declared.element, row) for row in rows]
+            case MapSort():
+                entries = [(self._flat(declared.key, k), v) for k, v in sorted(rows, key=rank)]
+                if declared.value is None:
+                    return {"#set": [key for key, _ in entries]}
+                return _map((key, self._flat(declared.value, row)) for key, row in entries)
+            case _:
+                return self._painter.naming(sort, value)
+
+
+def _product(shape: layout.Product | layout.StoredProduct, parts: list[Itf]) -> Itf:
+    return dict(zip(shape.names, parts, strict=True)) if shape.names else {"#tup": parts}
+
+
+def _map(entries: Iterable[tuple[Itf, Itf]]) -> Itf:
+    return {"#map": [list(entry) for entry in entries]}
+
+
+def _case(tag: str, value: Itf) -> Itf:
+    return {"tag": tag, "value": value}
+
+
+def _option(content: list[Itf]) -> Itf:
+    return _case("Some", content[0]) if content else _case("None", {"#tup": []})

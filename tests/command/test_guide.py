@@ -1,0 +1,61 @@
+"""`accordant guide`: it stays short, and its examples do what it says."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant import library
+from accordant.document.status import EXIT_CODES
+
+from tests.command.running import ROOT, run
+from tests.command.test_documentation import rejected
+from tests.manual import blocks
+
+TEXT = library.GUIDE.read_text("utf-8")
+ELECTION, QUEUE = blocks(str(library.GUIDE.relative_to(ROOT)), "accord")
+
+
+def spec(text: str) -> Path:
+    path = Path("example.accord")
+    path.write_text(text, "utf-8")
+    return path
+
+
+def test_the_command_prints_it_and_it_fits_into_a_prompt() -> None:
+    result = run("guide")
+    assert (result.code, result.out) == (0, TEXT)
+    assert len(TEXT) < 10_000
+
+
+def test_its_commands_and_exit_codes_exist() -> None:
+    assert rejected(TEXT) == []
+    rows = re.findall(r"(?m)^\| (`.*`) \| (\d) \|", TEXT)
+    shown = {status: int(code) for names, code in rows for status in re.findall("`(.*?)`", names)}
+    assert len(shown) == 8
+    assert shown.items() <= EXIT_CODES.items()
+
+
+@pytest.mark.parametrize("text", [ELECTION, QUEUE], ids=["election", "queue"])
+def test_the_examples_compile_without_warnings(text: str) -> None:
+    assert accordant.compile_file(spec(text)).warnings == ()
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("text", "size"),
+    [(ELECTION, ""), (QUEUE, "Backup=2,Item=1,Number=3")],
+    ids=["election", "queue"],
+)
+def test_the_examples_are_proved(text: str, size: str) -> None:
+    result = accordant.verify(spec(text), size=size, jobs=1)
+    assert result.status == "proved", result.text
+
+
+@pytest.mark.ci
+def test_the_election_needs_its_durable_vote() -> None:
+    result = accordant.explore(spec(ELECTION.replace("durable ", "")), size="Node=2,Term=2")
+    assert result.status == "refuted"
+    assert "crash" in [step["event"] for step in result.data["execution"]["steps"]]
