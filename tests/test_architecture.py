@@ -52,7 +52,7 @@ def rooms() -> dict[str, frozenset[str]]:
     section = (ROOT / "ARCHITECTURE.md").read_text("utf-8").split("\n## ")[1]
     rows = [line.strip("|").split("|") for line in section.splitlines() if line.startswith("| `")]
     cells = {full(first.strip(" `")): last.strip() for first, *_, last in rows}
-    clients = {full(name) for name in ("command", "editor", "pytest_plugin")}
+    clients = {full(name) for name in ("command", "editor", "mcp_server", "pytest_plugin")}
     below = {*cells} - clients - {full("api")}
     groups = {"everything": {*cells, "accordant"}, "everything but `api` and its clients": below}
     return {
@@ -80,6 +80,7 @@ LIBRARIES = {
     "redis": ("accordant_runtime.cluster",),
     "pygls": ("accordant.editor",),
     "lsprotocol": ("accordant.editor",),
+    "mcp": ("accordant.mcp_server.server",),
     "distributed": ("accordant_common.workers",),
 }
 """The libraries that one room alone may know."""

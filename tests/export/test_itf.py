@@ -36,7 +36,6 @@ role Node single never crashes:
     on Note(_, _, _, _): pass
 safety idle: not begun
 """
-NONE = {"tag": "None", "value": {"#tup": []}}
 
 
 @pytest.fixture(autouse=True)
@@ -58,19 +57,19 @@ def test_every_kind_of_value() -> None:
     Path("x.accord").write_text(VALUES)
     assert accordant.explore("x.accord", size="int=1,list=1,link=1", itf="out").status == "refuted"
     first, last = trace("x_idle")["states"]
-    assert first["Node.pair"] == {"#map": [["n1", {"#tup": [False, NONE]}]]}
-    assert first["Node.op"] == {"#map": [["n1", {"tag": "Skip", "value": {"#tup": []}}]]}
+    assert first["Node.pair"] == {"#map": [["n1", {"#tup": [False, {"#set": []}]}]]}
+    assert first["Node.op"] == {"#map": [["n1", {"tag": "Skip", "value": {}}]]}
     put = {"tag": "Put", "value": {"entry": {"colour": "Green", "count": {"#bigint": "-1"}}}}
     fields = {
         "op": put,
-        "maybe": {"tag": "Some", "value": True},
+        "maybe": {"#set": [True]},
         "seen": {"#set": ["n1"]},
         "counts": {"#map": [["n1", {"#bigint": "1"}]]},
     }
-    note = {"from": "n1", "to": "n1", "fields": fields}
+    note = {"sender": "n1", "receiver": "n1", "fields": fields}
     own = {
         "op": put,
-        "pair": {"#tup": [True, {"tag": "Some", "value": "Red"}]},
+        "pair": {"#tup": [True, {"#set": ["Red"]}]},
         "log": [{"colour": "Red", "count": {"#bigint": "1"}}],
         "sparse": {"#map": [[{"#bigint": "1"}, True]]},
         "marks": {"#map": [["Red", {"#set": []}], ["Green", {"#set": ["n1"]}]]},

@@ -58,6 +58,7 @@ def command_line() -> argparse.ArgumentParser:
     _explain_options(commands)
     _cache_options(commands)
     _editor_options(commands)
+    _mcp_options(commands)
     _bundled_options(commands)
     add_cluster(commands, lazily("cluster"))
     add_members(commands, lazily("administer"))
@@ -354,6 +355,26 @@ def _editor_options(commands: argparse._SubParsersAction[Parser]) -> None:
         ),
     )
     parser.set_defaults(run=lazily("lsp"))
+
+
+def _mcp_options(commands: argparse._SubParsersAction[Parser]) -> None:
+    parser = commands.add_parser(
+        "mcp",
+        help="run the MCP server for coding agents",
+        description=(
+            "Serve check, verify, explore, simulate, explain and guide as tools of the Model "
+            "Context Protocol, over standard input and output. Needs `pip install 'mcp>=2.4,<3'`."
+        ),
+    )
+    parser.add_argument(
+        "folder",
+        nargs="?",
+        default=".",
+        metavar="DIRECTORY",
+        help="only specs under it can be read (default: the current directory)",
+    )
+    parser.count("--jobs", "number of processes (default: one per core)")
+    parser.set_defaults(run=lazily("mcp"))
 
 
 def _bundled_options(commands: argparse._SubParsersAction[Parser]) -> None:

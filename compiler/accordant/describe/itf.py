@@ -1,4 +1,8 @@
-"""Executions in the Informal Trace Format (ITF) of Apalache and Quint: values as JSON data."""
+"""Executions in the Informal Trace Format (ITF) of Apalache and Quint: values as JSON data.
+
+An option is a set of at most one element, as in the TLA+ export. The reader for Python fails on a
+tag `None` and on a field `from`.
+"""
 
 from __future__ import annotations
 
@@ -84,15 +88,15 @@ class _State:
     def _record(
         self, verb: str, signature: layout.SignatureLayout, history: layout.History, row: Row
     ) -> Itf:
-        record = {"from" if verb == "sent" else "at": self._value(history.sender, row[0])}
+        record = {"sender" if verb == "sent" else "node": self._value(history.sender, row[0])}
         if verb == "sent" and history.receiver is not None:
-            record["to"] = self._value(history.receiver, row[1])
+            record["receiver"] = self._value(history.receiver, row[1])
         elif verb == "sent" and history.broadcast_to is not None:
-            record["to"] = f"every {history.broadcast_to.name}"
+            record["receiver"] = f"every {history.broadcast_to.name}"
         fields = {}
         for field, some, columns in signature.split(history, row):
             content = [self._flat(field.shape, columns)] if some else []
-            fields[field.name] = _option(content) if field.optional else content[0]
+            fields[field.name] = {"#set": content} if field.optional else content[0]
         return record | {"fields": fields}
 
     def _stored(self, stored: layout.Stored, prefix: Row) -> Itf:
@@ -104,7 +108,7 @@ class _State:
                 return self._flat(variant, tuple(value_at(s, prefix, state) for s in symbols))
             case layout.StoredOption(symbol, shape) | layout.StoredSet(symbol, shape):
                 rows = [self._flat(shape, r) for r in self._painter.below(symbol, prefix, state)]
-                return {"#set": rows} if isinstance(stored, layout.StoredSet) else _option(rows)
+                return {"#set": rows}
             case layout.StoredProduct():
                 return _product(stored, [self._stored(part, prefix) for part in stored.parts])
             case layout.StoredMap(key, value):
@@ -123,7 +127,7 @@ class _State:
                 tag = self._value(shape.tag, next(columns))
                 cases = [self._flat(case, columns) for case in shape.cases]
                 if shape.name is None:
-                    return _option(cases if tag else [])
+                    return {"#set": cases if tag else []}
                 return _case(tag, cases[shape.labels.index(tag)])
         assert_never(shape)
 
@@ -149,7 +153,7 @@ class _State:
 
 
 def _product(shape: layout.Product | layout.StoredProduct, parts: list[Itf]) -> Itf:
-    return dict(zip(shape.names, parts, strict=True)) if shape.names else {"#tup": parts}
+    return dict(zip(shape.names, parts, strict=True)) if shape.record else {"#tup": parts}
 
 
 def _map(entries: Iterable[tuple[Itf, Itf]]) -> Itf:
@@ -158,7 +162,3 @@ def _map(entries: Iterable[tuple[Itf, Itf]]) -> Itf:
 
 def _case(tag: str, value: Itf) -> Itf:
     return {"tag": tag, "value": value}
-
-
-def _option(content: list[Itf]) -> Itf:
-    return _case("Some", content[0]) if content else _case("None", {"#tup": []})

@@ -73,8 +73,7 @@ class Translator:
         inner = dict(scope)
         for variable in variables:
             taken = {*self.words.names.values(), *(e.text.split("[")[0] for e in inner.values())}
-            wanted = re.sub(r"([_ ]\d+)?('\d+)*$", "", variable.name)
-            inner[variable] = Expression(identifier(wanted, taken))
+            inner[variable] = Expression(identifier(_stem(variable), taken))
         return inner
 
     # --- terms ----------------------------------------------------------------------------------
@@ -250,7 +249,7 @@ class Translator:
         def fixed(part: Term) -> bool:
             return not t.free_among(columns, part)
 
-        parts = conjuncts(formula)
+        parts: Sequence[Term] = conjuncts(formula)
         match formula:
             case t.Truth(value=False):
                 return tla.EMPTY
@@ -262,10 +261,8 @@ class Translator:
             rest = of(conjunction(part for part in parts if part not in tests))
             return tla.conditional(self.term(conjunction(tests), scope), rest, tla.EMPTY)
         if len(parts) == 2 and type(removed := parts[1]) is t.Not:
-            rest = _solved(columns, conjuncts(removed.operand), columns)[1]
-            if not rest and all(
-                map(fixed, _solved(columns, conjuncts(removed.operand), columns)[0])
-            ):
+            row, unsolved = _solved(columns, conjuncts(removed.operand), columns)
+            if not unsolved and all(map(fixed, row)):
                 return tla.infix("\\", of(parts[0]), of(removed.operand))
         variables, parts = _opened(parts)
         element, parts = _solved((*columns, *variables), parts, columns)
@@ -383,8 +380,8 @@ class Translator:
                 whole = self._normalizer.formula(whole)
                 domains = ((v, self._domain(v, conjuncts(whole), scope, ())) for v in unknown)
                 if (found := next(((v, d) for v, d in domains if d is not None), None)) is None:
-                    name = unknown[0].name.partition("'")[0]
-                    raise Inexpressible(f"the variable `{name}`, for which TLC needs a finite set")
+                    which = f"`{_stem(unknown[0])}: {unknown[0].sort}`"
+                    raise Inexpressible(f"the variable {which}, for which TLC needs a finite set")
                 variable, domain = found
             scope = self.bind((variable,), scope)
             _append(plan, Bind((scope[variable],), (domain,), of_sorts=bool(finite)))
@@ -457,6 +454,11 @@ class Translator:
         name = self.bind((row := self.fresh(Var("row", BOOL)),), scope)[row]
         column = tla.indexed(name, number(member[1].index(variable) + 1))
         return tla.image(column, tla.within(name, whole))
+
+
+def _stem(variable: Var) -> str:
+    """Return a variable's name without the numbers that made it unique."""
+    return re.sub(r"([_ ]\d+)?('\d+)*$", "", variable.name)
 
 
 def _reads(term: t.Operation) -> bool:

@@ -1,0 +1,94 @@
+"""How far a verdict reaches: what a document establishes, and what it does not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from accordant.document import proofs, runs
+from accordant.document.common import Document
+from accordant.report.text.plurals import plural
+
+
+def reach(document: Document) -> str:
+    """Return a few sentences, for a reader who might take any pass for a proof."""
+    if document.status == "vacuous":
+        return "The spec's assumptions allow no execution, so nothing is established."
+    match document:
+        case proofs.Verification():
+            sentences = _of_verification(document)
+        case runs.Exploration():
+            sentences = _of_exploration(document)
+        case runs.Simulation():
+            sentences = _of_simulation(document)
+        case _:
+            return "The spec compiles. None of its claims was checked."
+    limit = "This is about the spec and its failure models, not about a system that it describes."
+    return " ".join((*sentences, limit))
+
+
+def _listed(title: str, items: Iterable[str], separator: str = ", ") -> list[str]:
+    text = separator.join(dict.fromkeys(items))
+    return [f"{title}: {text}."] if text else []
+
+
+def _of_verification(document: proofs.Verification) -> Iterator[str]:
+    verdicts = [
+        one
+        for one in document.verdicts()
+        if not isinstance(one, proofs.Fact) or one.kind == "fact" or one.status != "proved"
+    ]
+
+    def named(*statuses: str) -> list[str]:
+        return [one.name for one in verdicts if one.status in statuses]
+
+    if document.status == "nothing claimed":
+        yield "The spec has no claims, so nothing is established."
+    yield from _listed("Only these were selected", document.selected)
+    yield from _listed("Assumed to hold before the step, and not proved", document.given)
+    yield from _listed("Refuted by a counterexample", named("refuted"))
+    yield from _listed("Scenarios that cannot happen", named("does not happen"))
+    yield from _listed("Neither proved nor refuted", named("unknown"))
+    if document.status == "not inductive":
+        yield "A counterexample to induction may be unreachable, so it does not show a bug."
+    title = "Proved for any size that the spec's roles and parameters allow"
+    yield from _listed(title, named("proved"))
+    for one in verdicts:
+        if isinstance(one, proofs.ModelChecked) and one.status == "holds":
+            title = f"{one.name} is not proved, and holds only as far as these instances show"
+            yield from _listed(title, (i.sizes or "the only one" for i in one.instances), "; ")
+    yield from _listed("Scenarios that can happen", named("happens"))
+    if document.upgrade is not None:
+        modes = document.upgrade.modes.items()
+        yield from _listed("Upgrades", (f"{name} is {mode.status}" for name, mode in modes))
+    assumed = [one.text for one in document.assumptions] + [e.text for e in document.environment]
+    yield from _listed("Assumed", assumed, "; ")
+    open_ = (f for f in document.findings if f.severity == "error" or f.undecided)
+    yield from _listed("The spec does not pass", (finding.message for finding in open_), "; ")
+    yield from _listed("Not checked", (f.name for f in document.findings if f.kind == "on_demand"))
+
+
+def _of_exploration(document: runs.Exploration) -> Iterator[str]:
+    if document.violated is not None:
+        yield f"{document.violated} is refuted by an execution. Other claims are not decided."
+        return
+    if document.status != "holds":
+        yield f"Undecided: {document.reason or 'the search did not finish'}."
+    yield "No violation was found. This is no proof: nothing is known about other sizes."
+    instances = {True: list[str](), False: list[str]()}
+    for one in document.instances:
+        whole = one.complete and not one.limited and not one.missing
+        instances[whole].append(one.description or "the only instance")
+    yield from _listed("All reachable states were checked with", instances[True], "; ")
+    yield from _listed("Only some were checked with", instances[False], "; ")
+    yield from _listed("Could not have failed in these", document.too_small_for)
+    yield "Liveness and scenarios were not checked."
+
+
+def _of_simulation(document: runs.Simulation) -> Iterator[str]:
+    if document.violation is not None:
+        yield f"A run of the generated code fails: {document.violation}."
+        return
+    runs_ = f"{plural(document.seeds, 'random run')} with {plural(document.steps, 'step')} in all"
+    yield f"No violation occurred in {runs_}. This is no proof: other runs may fail."
+    yield from _listed("Could not have failed", document.unchecked)
+    yield from _listed("Never ran", document.never_ran)

@@ -1,0 +1,146 @@
+"""The protocol's side: lists the tools, and runs each job in a process that it can end."""
+
+from __future__ import annotations
+
+import os
+import signal
+import tempfile
+from contextlib import suppress
+from inspect import getdoc
+from pathlib import Path
+from typing import Any, Final
+
+import anyio
+import msgspec
+from accordant_common.processes import python
+from anyio.streams.buffered import BufferedByteReceiveStream
+from mcp import stdio_server, types
+from mcp.server.context import ServerRequestContext
+from mcp.server.lowlevel import Server
+
+from accordant import library
+from accordant.library.explanations import explanations
+from accordant.mcp_server.tools import TOOLS, Answer, Explain, Job, no_verdict
+from accordant.version import VERSION
+
+GRACE = 14.0
+"""Seconds after its time limit in which a job can still report its verdicts so far."""
+
+_LONGEST: Final = 2**30
+"""The limit on an answer, in bytes."""
+
+_INSTRUCTIONS: Final = (
+    "Accordant finds bugs in distributed protocols, and proves them correct. Call `guide` first. "
+    "Write a spec as an .accord file in {folder}, then `check`, `explore` and `verify` it. When "
+    "you report a result, include its `reach`: only the status `proved` is a proof."
+)
+
+
+def serve(folder: Path, jobs: int | None) -> None:
+    """Serve one client on standard input and output, until it closes the input."""
+
+    async def run() -> None:
+        one = server(folder, jobs)
+        async with stdio_server() as (reader, writer):
+            await one.run(reader, writer, one.create_initialization_options())
+
+    anyio.run(run)
+
+
+def server(folder: Path, jobs: int | None) -> Server[Any]:
+    """Return a server for the specs in a folder. Each job uses up to `jobs` processes."""
+
+    async def list_tools(context: object, params: object) -> types.ListToolsResult:
+        hints = types.ToolAnnotations(read_only_hint=True, open_world_hint=False)
+        listed = [
+            types.Tool(
+                name=name,
+                description=getdoc(tool),
+                input_schema=_schema(tool),
+                output_schema=_schema(Answer) if issubclass(tool, Job) else None,
+                annotations=hints,
+            )
+            for name, tool in TOOLS.items()
+        ]
+        return types.ListToolsResult(tools=listed)
+
+    async def call_tool(
+        context: ServerRequestContext[Any], params: types.CallToolRequestParams
+    ) -> types.CallToolResult:
+        if params.name not in TOOLS:
+            return _result(f"there is no tool `{params.name}`; there are {', '.join(TOOLS)}", True)
+        try:
+            call = msgspec.convert(params.arguments or {}, TOOLS[params.name])
+        except msgspec.ValidationError as error:
+            return _result(f"invalid arguments: {error}", True)
+        if isinstance(call, Explain):
+            if (found := explanations().get(call.code.strip().upper())) is None:
+                return _result(f"there is no diagnostic `{call.code}`; codes are like E207", True)
+            return _result(found.plain)
+        if not isinstance(call, Job):
+            return _result(library.GUIDE.read_text("utf-8"))
+        try:
+            answer = await _run(params.name, call, folder, jobs, context)
+        except OSError as error:
+            answer = no_verdict("error", f"cannot run in {folder}: {error.strerror}")
+        # Some clients show an agent only the text, so that has all of the answer too.
+        text = msgspec.json.encode(answer).decode()
+        return _result(text, answer.status == "error", msgspec.to_builtins(answer))
+
+    return Server(
+        "accordant",
+        version=VERSION,
+        instructions=_INSTRUCTIONS.format(folder=folder),
+        on_list_tools=list_tools,
+        on_call_tool=call_tool,
+    )
+
+
+def _schema(kind: type) -> dict[str, Any]:
+    schema: dict[str, Any] = msgspec.json.schema(kind)["$defs"][kind.__name__]
+    if kind is not Answer:
+        del schema["description"]  # it is the tool's
+    return schema
+
+
+def _result(text: str, failed: bool = False, data: object = None) -> types.CallToolResult:
+    result = types.CallToolResult(content=[types.TextContent(text=text)], is_error=failed)
+    if data is not None:
+        result.structured_content = data
+    return result
+
+
+async def _run(
+    name: str, job: Job, folder: Path, jobs: int | None, context: ServerRequestContext[Any]
+) -> Answer:
+    """Run a job, and report its progress. However this ends, none of its processes is left."""
+    begun, latest = anyio.current_time(), "starting"
+    with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as scratch:
+        async with await anyio.open_process(
+            python("accordant.mcp_server.worker"),
+            stderr=None,
+            cwd=folder,
+            env=os.environ | {"TMPDIR": scratch},
+            start_new_session=True,
+        ) as process:
+            assert process.stdin is not None
+            assert process.stdout is not None
+            lines, due = BufferedByteReceiveStream(process.stdout), begun
+            try:
+                await process.stdin.send(msgspec.json.encode((name, job, jobs)) + b"\n")
+                while (now := anyio.current_time()) < (end := begun + job.timeout + GRACE):
+                    if now >= due:  # progress has to increase, so it is the time
+                        await context.session.report_progress(now - begun, end - begun, latest)
+                        due = now + 1
+                    with anyio.CancelScope(deadline=min(due, end)):
+                        line = await lines.receive_until(b"\n", _LONGEST)
+                        message: str | Answer = msgspec.json.decode(line, type=str | Answer)
+                        if isinstance(message, Answer):
+                            return message
+                        latest = message
+            except (anyio.IncompleteRead, anyio.BrokenResourceError, anyio.DelimiterNotFound):
+                return no_verdict("unknown", "the job ended early; it may have run out of memory")
+            finally:
+                with suppress(ProcessLookupError, PermissionError):
+                    os.killpg(process.pid, signal.SIGKILL)
+    return no_verdict("unknown", "the time limit was reached, and the job was stopped")

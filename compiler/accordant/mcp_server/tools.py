@@ -1,0 +1,112 @@
+"""The tools' arguments and their answer. Docstrings and descriptions are what an agent reads."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Final, TypeAlias
+
+from msgspec import Meta, Struct
+
+_Size: TypeAlias = Annotated[int, Meta(ge=0)]
+_Count: TypeAlias = Annotated[int, Meta(ge=1)]
+
+
+class Tool(Struct, frozen=True, forbid_unknown_fields=True):
+    """The arguments of a call."""
+
+
+class Guide(Tool, frozen=True):
+    """Return the guide to the Accordant language. Read it before you write or change a spec."""
+
+
+class Explain(Tool, frozen=True):
+    """Explain an error or warning about a spec, with an example and its fix."""
+
+    code: Annotated[str, Meta(description="such as E207")]
+
+
+class Job(Tool, frozen=True):
+    """A call that works on a spec, in a process of its own."""
+
+    spec: Annotated[str, Meta(description="the path of an .accord file in the server's folder")]
+    timeout: Annotated[
+        float,
+        Meta(gt=0, le=3600, description="seconds; what is undecided by then is unknown"),
+    ] = 45.0  # with the time to stop, below the minute after which many clients give up
+
+
+class Check(Job, frozen=True):
+    """Compile a spec, and return its errors and warnings. This decides none of its claims."""
+
+
+class Verify(Job, frozen=True):
+    """Prove a spec's claims for any number of nodes, or find a counterexample.
+
+    Missing invariants are inferred, which can take minutes; finished proofs are cached. Liveness
+    without a written proof is model checked in small instances.
+    """
+
+    only: Annotated[
+        tuple[str, ...], Meta(description="check only these claims, without inference")
+    ] = ()
+    infer: Annotated[bool, Meta(description="whether to infer missing invariants")] = True
+    size: Annotated[
+        dict[str, _Size],
+        Meta(description="numbers of nodes and values, for liveness and linearizability"),
+    ] = {}
+    details: Annotated[
+        bool, Meta(description="also return proved obligations, whole states and inferred lemmas")
+    ] = False
+
+
+class Explore(Job, frozen=True):
+    """Look for a violation of safety in every reachable state of small instances.
+
+    It needs no invariants, so it is the quickest way to find a bug. A pass is no proof.
+    """
+
+    size: Annotated[
+        dict[str, _Size],
+        Meta(
+            description='numbers of nodes and values, such as {"Node": 3, "Term": 3}; those that '
+            "are left out grow until the time limit"
+        ),
+    ] = {}
+
+
+class Simulate(Job, frozen=True):
+    """Generate a spec's code, and run it with random faults, checking each step and the claims.
+
+    It reaches larger clusters and longer runs than `explore`. A pass is no proof.
+    """
+
+    nodes: Annotated[
+        dict[str, _Size], Meta(description="nodes per role (default 3), and values of parameters")
+    ] = {}
+    seeds: Annotated[_Count, Meta(description="the number of runs")] = 100
+    steps: Annotated[_Count, Meta(description="handler steps per run")] = 200
+
+
+TOOLS: Final[dict[str, type[Tool]]] = {
+    tool.__name__.lower(): tool for tool in (Guide, Check, Explore, Verify, Simulate, Explain)
+}
+
+
+class Answer(Struct, frozen=True):
+    """The result of a job.
+
+    `reach` says what the `status` establishes, and what it does not. `report` is the text that the
+    command prints, and `document` what it prints with `--json`, if it got that far.
+    `counterexamples` has the states of each as data, in ITF's encoding; after the first state, only
+    the variables that changed.
+    """
+
+    status: str
+    reach: str
+    report: str
+    document: dict[str, Any] | None = None
+    counterexamples: list[dict[str, Any]] = []
+
+
+def no_verdict(status: str, report: str, document: dict[str, Any] | None = None) -> Answer:
+    """Return the answer of a job that decided nothing."""
+    return Answer(status, "Nothing was established about the spec's claims.", report, document)
