@@ -51,12 +51,14 @@ def command_line() -> argparse.ArgumentParser:
     _pipeline_options(commands)
     _step_options(commands)
     _show_options(commands)
+    _export_options(commands)
     _node_options(commands)
     _certs_options(commands)
     _format_options(commands)
     _explain_options(commands)
     _cache_options(commands)
     _editor_options(commands)
+    _mcp_options(commands)
     _bundled_options(commands)
     add_cluster(commands, lazily("cluster"))
     add_members(commands, lazily("administer"))
@@ -207,6 +209,26 @@ def _show_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.set_defaults(run=lazily("show"))
 
 
+def _export_options(commands: argparse._SubParsersAction[Parser]) -> None:
+    parser = commands.add_parser(
+        "export",
+        help="translate a spec to TLA+",
+        description=(
+            "Write a spec's model and safety properties as a TLA+ module, and one finite instance "
+            "as a configuration for TLC. Exit code 2: the spec uses what has no translation."
+        ),
+    )
+    parser.add_argument("file", type=library.spec, metavar="SPEC")
+    parser.add_argument("--tla", action="store_true", required=True, help="export to TLA+")
+    parser.add_argument(
+        "--size",
+        metavar="NAME=N,…",
+        help="the instance, as for `explore` (default: two nodes per role, or what claims need)",
+    )
+    parser.directory("--output", "output directory (default: the current directory)", Path())
+    parser.set_defaults(run=lazily("export"))
+
+
 def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser = commands.add_parser(
         "node", help="run one node of a generated module in this process", description=DESCRIPTION
@@ -252,7 +274,7 @@ def _init_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="create a project with a small verified protocol and a test",
         description=(
             "Write a spec, its generated module, a test that runs it in the simulator and as "
-            "processes, and a CI workflow to the current directory."
+            "processes, a CI workflow, and an AGENTS.md for coding agents to the current directory."
         ),
     )
     parser.add_argument(
@@ -314,6 +336,11 @@ def _explain_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     parser.add_argument("codes", nargs="*", metavar="CODE")
     parser.set_defaults(run=lazily("explain"))
+    commands.add_parser(
+        "guide",
+        help="print a short guide to the language",
+        description="Print a guide to the language in Markdown, short enough for a prompt.",
+    ).set_defaults(run=lazily("guide"))
 
 
 def _format_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -340,6 +367,26 @@ def _editor_options(commands: argparse._SubParsersAction[Parser]) -> None:
         ),
     )
     parser.set_defaults(run=lazily("lsp"))
+
+
+def _mcp_options(commands: argparse._SubParsersAction[Parser]) -> None:
+    parser = commands.add_parser(
+        "mcp",
+        help="run the MCP server for coding agents",
+        description=(
+            "Serve check, verify, explore, simulate, explain and guide as tools of the Model "
+            "Context Protocol, over standard input and output. Needs `pip install 'mcp>=2.4,<3'`."
+        ),
+    )
+    parser.add_argument(
+        "folder",
+        nargs="?",
+        default=".",
+        metavar="DIRECTORY",
+        help="only specs under it can be read (default: the current directory)",
+    )
+    parser.count("--jobs", "number of processes (default: one per core)")
+    parser.set_defaults(run=lazily("mcp"))
 
 
 def _bundled_options(commands: argparse._SubParsersAction[Parser]) -> None:
