@@ -2,7 +2,9 @@
 
 Every attempt uses only consequences of the hypotheses. So these tables decide whether a proof is
 found and how soon, never whether it is valid. `python -m benchmarks.prover --attempts` counts what
-each row proves.
+each row proves. A row that proves nothing in the tests and bundled specs is kept only if it starts
+from a cached core, retries with another seed or a larger budget, or can find a state that ends the
+attempts.
 
 The time for one obligation has a heavy tail: where one seed runs away, the next mostly proves it in
 a fraction of a second. So budgets are small at first, and other seeds come before larger ones.
@@ -25,9 +27,7 @@ Engine: TypeAlias = Literal["z3", "forward", "both ways", "model-based", "blocki
 """Who instantiates the quantifiers: Z3 as it likes; E-matching alone, in one of the two forms of
 `triggers`; `instantiation`, without or with `blocking`; or E-matching in the `direct` encoding."""
 
-Condition: TypeAlias = Literal[
-    "", "hinted", "no sums", "only maps", "owners", "openable", "cyclic", "heavy"
-]
+Condition: TypeAlias = Literal["", "hinted", "no sums", "only maps", "openable", "cyclic", "heavy"]
 """See `Prover._applies`."""
 
 
@@ -91,17 +91,13 @@ def _first_order() -> Iterator[Attempt]:
     yield Attempt(FIRST, "near", "both ways", MEDIUM, total=True, movable=True)
     yield Attempt(FIRST, "all", "forward", MEDIUM, movable=True)
     yield (total := Attempt(FIRST, "all", "both ways", MEDIUM, total=True, movable=True))
-    yield total._replace(owners=True, when="owners")
     yield total._replace(opened=True, when="openable")
     yield Attempt(FIRST, "all", "model-based", WORK, seed=1)
     yield Attempt(SHORT, "all", "blocking", 2 * WORK, seed=1)
-    yield Attempt(SHORT, "acyclic", "both ways", MEDIUM, when="cyclic")
     yield Attempt(SHORT, "acyclic", "z3", LARGE, when="cyclic")
     yield Attempt(SHORT, "stratified", "z3", LARGE)
-    yield Attempt(SHORT, "stratified", "z3", LARGE, seed=1)
     yield Attempt(SHORT, "all", "z3", LARGE)
     yield Attempt(SHORT, "stratified", "z3", LARGE, total=True)
-    yield Attempt(SHORT, "stratified", "z3", 2 * LARGE, seed=2)
     for round_ in range(1, 6):
         budget, work, seed = LARGE * 2**round_, WORK * 2**round_, 2 + round_
         yield Attempt(LONG, "all", "model-based", work, seed=seed, horizon=HORIZON + round_)
@@ -117,25 +113,18 @@ def _integers() -> Iterator[Attempt]:
     yield Attempt(FIRST, "cached", "z3", MEDIUM, total=True)
     yield Attempt(FIRST, "stratified", "z3", SMALL)
     yield Attempt(FIRST, "near", "both ways", MEDIUM)
-    for engine in _MODEL_BASED:
-        yield Attempt(FIRST, "all", engine, WORK // 5, when="no sums")
+    yield Attempt(FIRST, "all", "model-based", WORK // 5, when="no sums")
     yield Attempt(FIRST, "all", "forward", MEDIUM)
-    yield Attempt(FIRST, "all", "both ways", MEDIUM, total=True)
     yield Attempt(FIRST, "all", "z3", MEDIUM, total=True)
     yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS)
     for round_ in range(6):
         efforts, work, seed = LONG if round_ else SHORT, 2 * WORK * 2**round_, 1 + round_
-        for engine in _MODEL_BASED:
-            horizon = HORIZON + round_ // 2
-            yield Attempt(efforts, "all", engine, work, seed=seed, horizon=horizon, when="no sums")
+        row = Attempt(efforts, "all", "model-based", work, seed=seed, when="no sums")
+        yield row._replace(horizon=HORIZON + round_ // 2)
         row = Attempt(efforts, "all", "z3", LARGE * 2**round_, total=True, seed=seed)
         yield row._replace(engine="both ways", budget=2 * row.budget, sums=Depth.TRIPLES)
-        yield row._replace(engine="both ways", budget=2 * row.budget, sums=Depth.PAIRS)
         yield row._replace(engine="both ways", owners=True, opened=True)
-        yield row._replace(hypotheses="stratified")
-        yield row._replace(hypotheses="acyclic")
         yield row
-        yield row._replace(sums=Depth.PAIRS)
         yield row._replace(sums=Depth.TRIPLES)
 
 
@@ -147,8 +136,6 @@ def _maps() -> Iterator[Attempt]:
         yield row
         if row.opened:
             yield row._replace(laws=Strength.EXTENSIONAL)
-        elif row.efforts == FIRST and row.engine == "both ways" and row.total:
-            yield row._replace(efforts=("quick",), laws=Strength.EXTENSIONAL)
 
 
 def _direct() -> Iterator[Attempt]:
@@ -158,7 +145,6 @@ def _direct() -> Iterator[Attempt]:
     yield Attempt(FIRST, "light", "direct", MEDIUM, when="heavy")
     for reach in reaches:
         yield Attempt(FIRST, "all", "direct", LARGE, reach=reach)
-    yield Attempt(FIRST, "same messages", "direct", LARGE)
     yield Attempt(FIRST, "light", "direct", MEDIUM, reach=Reach.WIDE)
     for round_ in range(3):
         row = Attempt(LONG if round_ else SHORT, "all", "direct", LARGE << round_, seed=1 + round_)
@@ -174,22 +160,15 @@ def _lists() -> Iterator[Attempt]:
     for laws in Strength:
         yield Attempt(FIRST, "cached", "both ways", MEDIUM, total=True, laws=laws)
     yield Attempt(FIRST, "near universal", "forward", SMALL)
-    yield Attempt(FIRST, "own", "forward", SMALL, total=True)
     yield (universal := Attempt(FIRST, "universal", "forward", MEDIUM, total=True))
     yield universal._replace(hypotheses="all")
     yield universal._replace(hypotheses="one witness")
-    yield universal._replace(laws=Strength.ORDER)
-    yield (both := universal._replace(engine="both ways"))
-    yield both._replace(hypotheses="near universal", laws=Strength.EXTENSIONAL)
+    yield Attempt(FIRST, "near universal", "both ways", MEDIUM, True, laws=Strength.EXTENSIONAL)
     yield Attempt(FIRST, "all", "model-based", WORK // 5, laws=Strength.ORDER)
-    yield Attempt(FIRST, "all", "model-based", WORK // 5)
     yield Attempt(SHORT, "few witnesses", "forward", LARGE, total=True)
-    for row in _integers():
-        if row.efforts == FIRST and row.sums == Depth.STEP:
-            row = row._replace(efforts=("short", "long"))
+    for row in (row for row in _integers() if row.efforts != FIRST or row.sums != Depth.STEP):
         # Left to itself, Z3 runs away with the laws about positions, past its limits.
         yield row._replace(engine="forward") if row.engine == "z3" else row
-        yield row._replace(laws=Strength.ORDER)
         if row.opened:
             yield row._replace(laws=Strength.EXTENSIONAL)
 

@@ -159,8 +159,6 @@ class Prover:
                 return not self._engines.has_sums(task.formulas)
             case "only maps":
                 return self._without_maps is not None
-            case "owners":
-                return bool(self._engines.owners)
             case "openable":  # `opened` has constants or next values to add
                 counters = not all(symbol.mutable for symbol in self._theory.total)
                 return counters or opened(task.formulas) != task.formulas

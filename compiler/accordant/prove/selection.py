@@ -30,7 +30,6 @@ Selection: TypeAlias = Literal[
     "one of many witnesses",
     # For the direct encoding:
     "light",  # the task's own property, and those without any `exists`
-    "same messages",
     "random",  # the light ones and most of the others
 ]
 
@@ -123,11 +122,6 @@ class Selector:
                 yield from self._one_of_many(task, usable)
             case "light":
                 yield self.light(task, usable)
-            case "same messages":
-                assert task.question is not None
-                yield tuple(
-                    h for h in usable if is_close(h.source or h.formula, task.question.goal)
-                )
             case "random":
                 light = self.light(task, usable)
                 yield tuple(h for h in usable if h in light or random.random() < 0.75)
