@@ -81,6 +81,14 @@ def test_only_exported_files_are_replaced(name: str) -> None:
     assert f"{name} exists and was not exported by Accordant" in result.err
 
 
+def test_two_ballots_compete_in_the_default_instance() -> None:
+    Path("x.accord").write_text(
+        "protocol X\nordered Ballot\nrequest Go(b: Ballot)\nrole N:\n    x: Ballot\n"
+        "    on request Go(b): x := b\nsafety low: forall n: N: n.x = zero\n"
+    )
+    assert "Ballot=3" in run("export", "x.accord", "--tla").out
+
+
 def test_names_of_tla_are_avoided() -> None:
     Path("x.accord").write_text(
         "protocol TLC\nrequest Go\nrole Seq:\n    x: bool\n    on request Go: x := true\n"

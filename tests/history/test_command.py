@@ -165,6 +165,7 @@ def test_what_does_not_pass(history, reason, options):
         ("a,b\n1,2\n", "h:1: not a history"),
         ('{"process": 0}', "h:1: an event needs"),
         (as_json(events("0 read -> 1"))[:-5], "h:2: "),
+        (as_json(events("0 read -> 1")).replace("}", "", 1), "h:1: the object that begins here"),
         (as_edn(events("0 read -> 1"))[:-2], "h:3: this `{` is not closed"),
         ("[" + as_edn(events("0 read -> 1")), "h:4: the text ends"),
         (as_log(events("0 read -> 1"))[:-2], "h:4: the text ends"),

@@ -76,6 +76,7 @@ def test_the_manual_lists_the_tools_and_their_arguments() -> None:
 
 def test_the_guide_and_explanations() -> None:
     assert call("guide").content[0].text == library.GUIDE.read_text("utf-8")
+    assert call("guide", example="paxos").content[0].text == library.spec("paxos").read_text()
     assert call("explain", code="e207").content[0].text == run("explain", "E207").out
 
 
@@ -83,6 +84,7 @@ def test_the_guide_and_explanations() -> None:
     ("tool", "arguments", "message"),
     [
         ("prove", {}, "there is no tool `prove`"),
+        ("guide", {"example": "../x"}, "the examples are causal_broadcast, "),
         ("explain", {"code": "E999"}, "there is no diagnostic `E999`"),
         ("verify", {}, "missing required field `spec`"),
         ("verify", {"spec": "once.accord", "report": "x"}, "unknown field `report`"),

@@ -1,7 +1,8 @@
-"""Repaired public bugs that depend on a lease, a count or an election are proved as written."""
+"""Repaired public bugs that depend on a lease, a count or quorums are proved as written."""
 
 from pathlib import Path
 
+import accordant
 import pytest
 from accordant.frontend import compile_file
 from accordant.pipeline.claims import VerifyOptions, verify
@@ -14,3 +15,12 @@ FIXES = Path(__file__).parent / "fixes"
 def test_the_written_invariants_prove_the_fix(path):
     report = verify(compile_file(path).model, VerifyOptions(search=False))
     assert report.status == "proved"
+
+
+@pytest.mark.slow
+def test_pruning_the_promise_is_refuted(tmp_path):
+    text = (FIXES / "paxos_pruning.accord").read_text("utf-8").partition("\ninvariant ")[0]
+    head = "    on Prune(b):\n"
+    spec = tmp_path / "broken.accord"
+    spec.write_text(text.replace(head, f"{head}        if promised <= b: promised := zero\n"))
+    assert accordant.explore(spec, time=300).status == "refuted"

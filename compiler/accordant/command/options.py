@@ -215,7 +215,8 @@ def _export_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="translate a spec to TLA+",
         description=(
             "Write a spec's model and safety properties as a TLA+ module, and one finite instance "
-            "as a configuration for TLC. Exit code 2: the spec uses what has no translation."
+            "as a configuration for TLC. Exit code 2: the spec uses what has no translation. For "
+            "counterexamples as ITF, use `explore --itf` or `verify --itf`."
         ),
     )
     parser.add_argument("file", type=library.spec, metavar="SPEC")
@@ -223,7 +224,10 @@ def _export_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.add_argument(
         "--size",
         metavar="NAME=N,…",
-        help="the instance, as for `explore` (default: two nodes per role, or what claims need)",
+        help=(
+            "the instance, as for `explore` (default: two nodes per role and three values per "
+            "ordered type, or what claims need; that can be too small for a bug)"
+        ),
     )
     parser.directory("--output", "output directory (default: the current directory)", Path())
     parser.set_defaults(run=lazily("export"))

@@ -77,7 +77,8 @@ def _of_exploration(document: runs.Exploration) -> Iterator[str]:
     instances = {True: list[str](), False: list[str]()}
     for one in document.instances:
         whole = one.complete and not one.limited and not one.missing
-        instances[whole].append(one.description or "the only instance")
+        if whole or one.depth:
+            instances[whole].append(one.description or "the only instance")
     yield from _listed("All reachable states were checked with", instances[True], "; ")
     yield from _listed("Only some were checked with", instances[False], "; ")
     yield from _listed("Could not have failed in these", document.too_small_for)

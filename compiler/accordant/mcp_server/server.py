@@ -20,7 +20,7 @@ from mcp.server.lowlevel import Server
 
 from accordant import library
 from accordant.library.explanations import explanations
-from accordant.mcp_server.tools import TOOLS, Answer, Explain, Job, no_verdict
+from accordant.mcp_server.tools import TOOLS, Answer, Explain, Guide, Job, no_verdict
 from accordant.version import VERSION
 
 GRACE = 14.0
@@ -32,7 +32,9 @@ _LONGEST: Final = 2**30
 _INSTRUCTIONS: Final = (
     "Accordant finds bugs in distributed protocols, and proves them correct. Call `guide` first. "
     "Write a spec as an .accord file in {folder}, then `check`, `explore` and `verify` it. When "
-    "you report a result, include its `reach`: only the status `proved` is a proof."
+    "you report a result, include its `reach`: only the status `proved` is a proof. Reports "
+    "advise options of the command line: give `--timeout 480` as the argument `timeout`, and so "
+    "on. Those without an argument, such as `--resume`, need the command."
 )
 
 
@@ -77,8 +79,12 @@ def server(folder: Path, jobs: int | None) -> Server[Any]:
             if (found := explanations().get(call.code.strip().upper())) is None:
                 return _result(f"there is no diagnostic `{call.code}`; codes are like E207", True)
             return _result(found.plain)
-        if not isinstance(call, Job):
-            return _result(library.GUIDE.read_text("utf-8"))
+        if isinstance(call, Guide):
+            specs = {path.stem: path for path in (library.ROOT / "specs").glob("*.accord")}
+            if call.example and call.example not in specs:
+                return _result(f"the examples are {', '.join(sorted(specs))}", True)
+            return _result(specs.get(call.example, library.GUIDE).read_text("utf-8"))
+        assert isinstance(call, Job)
         try:
             answer = await _run(params.name, call, folder, jobs, context)
         except OSError as error:

@@ -17,6 +17,10 @@ class Tool(Struct, frozen=True, forbid_unknown_fields=True):
 class Guide(Tool, frozen=True):
     """Return the guide to the Accordant language. Read it before you write or change a spec."""
 
+    example: Annotated[
+        str, Meta(description="return this bundled spec with its proof instead, such as paxos")
+    ] = ""
+
 
 class Explain(Tool, frozen=True):
     """Explain an error or warning about a spec, with an example and its fix."""

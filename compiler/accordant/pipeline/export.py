@@ -13,7 +13,7 @@ from accordant.export.vocabulary import Inexpressible
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
 from accordant.frontend import Compiled
-from accordant.model.sorts import RoleSort
+from accordant.model.sorts import OrderedSort, RoleSort
 from accordant.model.system import Model
 from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.starts import begin
@@ -94,8 +94,12 @@ def _left_out(model: Model) -> Iterator[str]:
 
 
 def _instance(model: Model, sizes: Mapping[str, int]) -> tuple[Scope, list[Structure]]:
-    """Return the smallest instance with two nodes per role in which each claim can fail."""
+    """Return the smallest instance with two nodes per role in which each claim can fail.
+
+    An ordered type gets two values above `zero`, so that they can compete.
+    """
     needs = {d.sort.name: 2 for d in model.sorts_of(RoleSort) if d.the is None}
+    needs |= {d.sort.name: 3 for d in model.sorts_of(OrderedSort)}
     for name, least in (pair for one in claim_needs(model).values() for pair in one.items()):
         needs[name] = max(least, needs.get(name, 0))
     for wanted in (needs, {}):

@@ -97,7 +97,11 @@ def _json(text: str) -> Iterator[tuple[int, Any]]:
     """Yield the objects of JSON Lines, or of one array."""
     decoder, end = json.JSONDecoder(parse_float=_number), 0
     while (gap := _BETWEEN.match(text, end)) and gap.end() < len(text):
-        found, end = decoder.raw_decode(text, gap.end())
+        try:
+            found, end = decoder.raw_decode(text, gap.end())
+        except json.JSONDecodeError as error:  # a missing `}` is noticed only in the next line
+            problem = f"the object that begins here is not valid JSON: {error}"
+            raise json.JSONDecodeError(problem, text, gap.end()) from None
         yield gap.end(), found
 
 
