@@ -35,19 +35,23 @@ def log_check(one: Compiled, log: str, verdict: LogVerdict, seconds: float) -> L
         detail="; ".join(bounds) or None,
         bounds=bounds or None,
         advice=list(verdict.advice) or None,
+        lost=list(verdict.lost) or None,
+        mid_run=verdict.search.system.freedoms.mid_run or None,
+        assumed=list(verdict.assumed) or None,
     )
     if (line := verdict.line) is None:
         return document
-    source, why = line.source, line.explanation
+    source, why = line.line.source, line.explanation
     return replace(
         document,
         detail=document.detail or why.reason,
         bounds=bounds,
-        place=LogLine(line.node, source.file, source.line, line.event, source.text),
+        place=LogLine(line.line.node, source.file, source.line, line.event, source.text),
         first=line.first,
         allowed=list(why.allowed),
         variables=dict(why.variables),
         before=dict(why.before),
         advice=list(verdict.advice),
         spec=[Remark(span, name) for name, span in why.handlers],
+        guards=[Remark(guard.place, guard.remark) for guard in why.guards],
     )

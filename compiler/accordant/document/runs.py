@@ -306,6 +306,8 @@ class LogCheck(Document, frozen=True, kw_only=True, tag="check-log"):
 
     `place` is a line that is not, and `first` says that all before it are. `bounds` say why the
     result is unknown. `hidden` events are not logged, and `inferred` counts their steps.
+    `lost` are lines whose steps a crash undid. A log that begins in `mid_run` has `assumed` values
+    and messages from before it. `guards` keep the spec from having the effect at `place`.
     """
 
     verdict: str
@@ -332,6 +334,10 @@ class LogCheck(Document, frozen=True, kw_only=True, tag="check-log"):
     before: dict[str, str] | None = None
     advice: list[str] | None = None
     spec: list[Remark] | None = None
+    guards: list[Remark] | None = None
+    lost: list[str] | None = None
+    mid_run: int | None = None
+    assumed: list[str] | None = None
 
 
 class Torture(Document, frozen=True, kw_only=True, tag="torture"):

@@ -62,7 +62,10 @@ def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
     options = check.LogOptions(
         partial(_cluster, module, settings.constants),
         _nodes(settings.nodes),
-        [part.strip() for text in _texts("logged", settings.logged) for part in text.split(",")],
+        _events("logged", settings.logged),
+        _events("optional", settings.optional),
+        _events("unsynced", settings.unsynced),
+        settings.mid_run or 0,
         {role.type.name for role in one.protocol.roles if role.never_crashes},
         settings.search,
         continues,
@@ -104,6 +107,10 @@ def _texts(option: str, value: object) -> list[str]:
     if not all(type(item) in (str, int) for item in items):
         raise UsageError(f"{option}: {value!r:.60} is not a list of names")
     return [str(item) for item in items]
+
+
+def _events(option: str, value: object) -> list[str]:
+    return [part.strip() for text in _texts(option, value) for part in text.split(",")]
 
 
 def _nodes(given: Mapping[str, Any] | str | None) -> dict[str, int | Sequence[str]]:

@@ -3,6 +3,7 @@
 `rotation` finds and orders the files, and `files` reads their lines with the help of `unpack`.
 `events` finds the spec's events in them, and `nodes` finds the cluster.
 `order` sorts the lines by causality. `search` looks for an execution of the model that explains
-them, with the `moves` that `handlers`, `network` and `values` allow. `explain` describes a line
-that it could not explain, and `check` puts these parts together.
+them, with the `moves` that `handlers`, `network`, `values`, `variables` and `unsynced` allow.
+`decide` runs searches up to a verdict. `explain` and `guards` describe a line that is not
+explained, and `check` puts these parts together.
 """

@@ -4,38 +4,29 @@ from __future__ import annotations
 
 import os
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
 from typing import Any, Final, Literal
 
+from accordant_common.errors import AccordantError
 from accordant_runtime.contract import Module, NodeId, Role
 
+from accordant.conformance.logs.decide import Limits, Unexplained, decide, passes
 from accordant.conformance.logs.events import MISSING, Line, Vocabulary
-from accordant.conformance.logs.explain import (
-    Explanation,
-    describe,
-    explain,
-    never_sent,
-    worth_logging,
-)
 from accordant.conformance.logs.files import LogError, Reader, Source
 from accordant.conformance.logs.nodes import Decoder, Logged, Members, by_node, find_members
-from accordant.conformance.logs.search import Search, hidden_steps
-from accordant.conformance.logs.system import System
+from accordant.conformance.logs.search import Search, path
+from accordant.conformance.logs.system import Freedoms, System
 from accordant.model.system import Model
 
 ATTEMPTS: Final = 100_000
 """The default number of steps that are tried for one line."""
 
-_PER_LINE: Final = 30
-"""Further attempts for each line before it: a rejection must rule out their other explanations."""
-
-_STALLED: Final = 2_000
-"""After so many attempts for one line, its node is checked alone."""
-
-_BATCH: Final = 500
+_EARLY: Final = 10
+"""A line among so many first ones of its node suggests that the start of the log is missing."""
 
 
 @dataclass(frozen=True)
@@ -48,20 +39,12 @@ class LogOptions:
     build: Callable[[Members], tuple[Any, Mapping[NodeId, Role]]]
     nodes: Mapping[str, int | Sequence[str]] = field(default_factory=dict)
     logged: Sequence[str] = ()
+    optional: Sequence[str] = ()
+    unsynced: Sequence[str] = ()
+    mid_run: int = 0
     never_crashes: Collection[str] = ()
     attempts: int = ATTEMPTS
     goes_on: Callable[[int, int], bool] = lambda *_: True
-
-
-@dataclass(frozen=True)
-class Unexplained:
-    """A line that was not explained. `first`: all lines before it were."""
-
-    source: Source
-    node: NodeId
-    event: str
-    explanation: Explanation
-    first: bool = True
 
 
 @dataclass(frozen=True)
@@ -69,8 +52,9 @@ class LogVerdict:
     """The result. `deviates` only if no execution explains the line; `bounds` say why `unknown`.
 
     `hidden` has the events that each role does not log, and `inferred` counts the steps without a
-    line in the execution that was found. `absent` lists the fields that no line has. `advice`
-    is about the roles whose number of nodes was guessed, if a line is not explained.
+    line in the execution that was found. `lost` has its lines that a crash undid, and `assumed`
+    what it takes from before the log; it ends in `search.furthest`. `absent` lists the fields that
+    no line has. `advice` names options with which a rejected line is explained.
     `files` were read, in this order, and `left_out` has the reason for each other file. If one of
     those, or a skipped line, has events, a log is `unknown` although every line is explained.
     """
@@ -85,6 +69,9 @@ class LogVerdict:
     absent: Sequence[str]
     inferred: Mapping[str, int]
     warnings: Sequence[str]
+    search: Search
+    lost: Sequence[str]
+    assumed: Sequence[str]
     line: Unexplained | None = None
     bounds: Sequence[str] = ()
     advice: Sequence[str] = ()
@@ -109,31 +96,56 @@ def check_log(
         decoder.find_owners(lines, lambda name, n: members.roles[n] == owners[name].result.name)
         values = [decoder.fields(line) for line in lines]
     for line, fields in zip(lines, values, strict=True):
-        line.fields = fields
+        line.values = fields
+        if line.variables:
+            role = members.roles[line.node]
+            line.variables = decoder.variables(line, role, vocabulary.variables[role])
+    del values
     writers: dict[str, set[NodeId]] = defaultdict(set)
     for line in lines:
         writers[line.source.file].add(line.node)
     # A cut file with several nodes ends at the same moment for all of them.
     cut = {n for n, x in own.items() if x and x[-1].source.file in reader.cut}
     cut = {node for node in cut if len(writers[own[node][-1].source.file]) == 1}
-    logged = Logged(vocabulary, members, own, options.logged)
-    cluster, code = options.build(members)
-    system = System(
-        model,
-        module,
-        vocabulary,
-        members,
-        cluster,
-        code,
-        own,
-        decoder.ordered,
-        logged,
-        cut,
-        options.never_crashes,
-    )
-    search = Search(system)
-    found, bounds = _decide(system, search, options)
-    if found is not None and found.source.unfinished and not bounds:
+
+    def build(options: LogOptions, members: Members = members) -> System:
+        every = {node: own.get(node, []) for node in members.roles}
+        stated, optional, unsynced = (
+            vocabulary.listed(f"--{name}", getattr(options, name))
+            for name in ("logged", "optional", "unsynced")
+        )
+        logged = Logged(vocabulary, members, every, stated, optional)
+        cluster, code = options.build(members)
+        return System(
+            model,
+            module,
+            vocabulary,
+            members,
+            cluster,
+            code,
+            every,
+            decoder.ordered,
+            Freedoms(logged, unsynced, options.mid_run),
+            cut,
+            options.never_crashes,
+        )
+
+    def retry(**changes: Any) -> Search | None:
+        """Return a search that gets past the line with other options."""
+        other = replace(options, **changes)
+        with suppress(AccordantError):  # more nodes may need constants, or violate an assumption
+            nodes = find_members(module, lines, decoder.nodes, other.nodes)
+            if found is not None and passes(
+                again := Search(build(other, nodes)), found.line, limits
+            ):
+                return again
+        return None
+
+    limits = Limits(options.attempts, options.goes_on)
+    decision = decide(lambda: build(options), limits)
+    search, found, bounds = decision.search, decision.found, decision.bounds
+    system = search.system
+    if found is not None and found.line.source.unfinished and not bounds:
         bounds = ["this last line may be cut; end it with a line break if it is complete"]
     left_out, unread = _left_out(vocabulary, reader)
     if found is None and unread:
@@ -149,20 +161,27 @@ def check_log(
         bounds = [f"{reader.nested[nested[0]]} names `{nested[0]}`, but was skipped; use --map"]
     sources = {line.source[:2] for line in lines}
     reached = {line.source[:2] for line in system.order[: search.level]}
+    advice: list[str] = []
+    if found is not None and not system.impossible(found.line) and bounds != ["out of time"]:
+        guessed = [r for r in system.nodes if r not in module.SINGLE and r not in options.nodes]
+        advice += _advice(system, options, found.line, guessed, reader, retry)
     return LogVerdict(
         "unknown" if bounds else "conforms" if found is None else "deviates",
         len(sources),
-        len(reached - {found and found.source[:2]}),
+        len(reached - {found and found.line.source[:2]}),
         reader.total - len(sources),
-        search.work,
+        decision.work,
         system.nodes,
         _hidden(system),
         _absent(lines),
-        dict(sorted(hidden_steps(search.furthest[0]).items())),
+        dict(sorted(decision.trail.inferred.items())),
         _warnings(vocabulary, reader) + _file_warnings(reader, writers),
+        search,
+        decision.trail.lost,
+        decision.trail.assumed,
         found,
         bounds,
-        [] if found is None else _guessed_sizes(module, system, options) + _lost_start(reader),
+        advice,
         list(reader.lengths),
         left_out,
     )
@@ -171,14 +190,14 @@ def check_log(
 def _left_out(vocabulary: Vocabulary, reader: Reader) -> tuple[dict[str, str], list[str]]:
     """Return the reason for each file that was left out, and those that may have events."""
     reasons, unread = {}, []
-    for path, why in reader.listing.left_out.items():
-        names = (record.get("event") for record in reader.sample(path))
+    for file, why in reader.listing.left_out.items():
+        names = (record.get("event") for record in reader.sample(file))
         if any(isinstance(name, str) and vocabulary.named(name) for name in names):
             why += ", but has events of the spec"
-            unread.append(str(path))
-        elif os.path.isdir(path) or (os.path.exists(path) and not os.access(path, os.R_OK)):
-            unread.append(str(path))
-        reasons[str(path)] = why
+            unread.append(str(file))
+        elif os.path.isdir(file) or (os.path.exists(file) and not os.access(file, os.R_OK)):
+            unread.append(str(file))
+        reasons[str(file)] = why
     return reasons, unread
 
 
@@ -198,21 +217,38 @@ def _file_warnings(reader: Reader, writers: Mapping[str, set[NodeId]]) -> list[s
     return found
 
 
-def _lost_start(reader: Reader) -> list[str]:
+def _advice(
+    system: System,
+    options: LogOptions,
+    line: Line,
+    guessed: Iterable[str],
+    reader: Reader,
+    retry: Callable[..., Search | None],
+) -> Iterator[str]:
+    """Yield the options with which a rejected line is explained, and when they are right."""
+    for role in guessed:
+        if retry(nodes={**options.nodes, role: (count := len(system.nodes[role])) + 1}):
+            yield (
+                f"the number of {role} nodes was guessed from the log; if there were more than "
+                f"{count}, give it, as in --nodes {role}={count + 1}"
+            )
+    crashes = any(one.event.kind == "crash" for one in system.order)
+    if crashes and not options.unsynced and retry(unsynced=["all"]):
+        yield "if the program logs a step before its writes are synced, say so with --unsynced"
+    shown = {one.event for one in system.order if one.event.kind in ("receive", "timeout")}
+    optional = [*options.optional, *map(str, shown)]
+    if shown and (search := retry(optional=optional)):
+        hidden = (move for _, move in path(search.furthest[0]) if move.line is None)
+        needed = (
+            m.event for m in hidden if system.logged(m.node, m.event, m.packet and m.packet[1])
+        )
+        if events := ",".join(sorted(set(map(str, shown.intersection(needed))))):
+            yield f'if the program logs these events only sometimes, say so: --optional "{events}"'
     oldest = {file.log: file for file in reversed(reader.listing.files)}.values()
-    return [
-        f"a log must begin when its nodes start; check that rotation deleted no file before {path}"
-        for path in sorted(file.path for file in oldest if file.date or file.age is not None)[:1]
-    ]
-
-
-def _guessed_sizes(module: Module, system: System, options: LogOptions) -> list[str]:
-    return [
-        f"the number of {role} nodes was guessed from the log; if there were more than "
-        f"{len(nodes)}, give it, as in --nodes {role}={len(nodes) + 1}"
-        for role, nodes in system.nodes.items()
-        if role not in module.SINGLE and role not in options.nodes
-    ]
+    rotated = sorted(file.path for file in oldest if file.date or file.age is not None)
+    if not options.mid_run and (rotated or line.rank < _EARLY) and retry(mid_run=_EARLY):
+        deleted = f" because rotation deleted a file before {rotated[0]}" if rotated else ""
+        yield f"if the log begins in mid-run{deleted}, say so with --mid-run {_EARLY}"
 
 
 def _read(
@@ -227,6 +263,7 @@ def _read(
         try:
             if (line := vocabulary.line(source, record)) is not None:
                 values.append(decoder.fields(line))
+                decoder.note_variables(line, vocabulary.variables.values())
                 line.position = len(lines)
                 lines.append(line)
         except LogError:
@@ -239,7 +276,7 @@ def _read(
                 f"{source}: this `{name}` event is not valid JSON; "
                 "repair or remove the line, or read the format with --map"
             )
-    if not any(line.event.name for line in lines):
+    if not any(line.event.name or line.variables for line in lines):
         unknown = list(islice(vocabulary.unknown, 8))
         found = (
             f"  the log has: {', '.join(f'{name:.40}' for name in unknown)}"
@@ -252,7 +289,7 @@ def _read(
                     f"none of the log's {reader.total:,} lines is a message, request, output or "
                     "timeout of the spec",
                     *(f"  {warning}" for warning in _warnings(vocabulary, reader)),
-                    *(f"  left out {path}: {why}" for path, why in reader.listing.left_out.items()),
+                    *(f"  left out {file}: {why}" for file, why in reader.listing.left_out.items()),
                     found,
                     f"  the spec has: {vocabulary.listing()}",
                     "  to translate another format, use --map FILE.py:FUNCTION",
@@ -262,83 +299,13 @@ def _read(
     return lines, values
 
 
-def _decide(
-    system: System, search: Search, options: LogOptions
-) -> tuple[Unexplained | None, list[str]]:
-    """Return a line that is not explained, if any, and what limited the search for it."""
-    total, bounds = len(system.order), []
-    refuted: dict[NodeId, tuple[Line, Explanation] | None] = {}
-
-    def refute(node: NodeId) -> tuple[Line, Explanation] | None:
-        if node not in refuted:
-            search.goto(search.root)
-            refuted[node] = _alone(
-                system, node, options, lambda: options.goes_on(search.level, total)
-            )
-        return refuted[node]
-
-    while (line := search.line) is not None:
-        if system.impossible(line):
-            break
-        if search.exhausted:
-            bounds = list(search.moves.bounds)
-            break
-        if search.stalled >= _STALLED and (alone := refute(line.node)) and alone[0] is line:
-            break
-        if search.stalled >= options.attempts + _PER_LINE * search.level:
-            events = ", ".join(worth_logging(system, line))
-            advice = f"to decide this line, also log {events}; or else " if events else ""
-            limit = f"the search reached its limit of {options.attempts:,} steps"
-            bounds = [f"{limit}; {advice}raise --search"]
-            break
-        if not options.goes_on(search.level, total):
-            bounds = ["out of time"]
-            break
-        search.run(min(_BATCH, options.attempts))
-    found = None if line is None else _unexplained(system, line, explain(search))
-    if line is not None and bounds:
-        for node in (line.node, *system.lines):
-            if (alone := refute(node)) is not None:
-                same = alone[0] is line
-                return found if same else replace(_unexplained(system, *alone), first=False), []
-    if system.blocked is not None and (found is None or bounds):
-        receive, later = system.blocked
-        blocked = _unexplained(system, receive, never_sent(system, receive, later))
-        return replace(blocked, first=found is None), []
-    return found, bounds
-
-
-def _alone(
-    system: System, node: NodeId, options: LogOptions, goes_on: Callable[[], bool]
-) -> tuple[Line, Explanation] | None:
-    """Return a line of a node that no execution explains, whatever the other nodes send it.
-
-    That spares the search the combinations of all nodes' hidden states.
-    """
-    search = Search(system, node)
-    try:
-        while (line := search.line) is not None and not search.moves.bounds and goes_on():
-            if search.exhausted:
-                return line, explain(search)
-            if search.stalled >= options.attempts // 5 + _PER_LINE * search.level:
-                break
-            search.run(_BATCH)
-        return None
-    finally:
-        search.goto(search.root)
-
-
-def _unexplained(system: System, line: Line, explanation: Explanation) -> Unexplained:
-    event = describe(system, line.event, line.fields, [line.peer])
-    return Unexplained(line.source, line.node, event, explanation)
-
-
 def _hidden(system: System) -> dict[str, list[str]]:
     found = {}
     for role, nodes in system.nodes.items():
         logging = [node for node in nodes if system.lines[node]]
+        optional = {event for node in nodes for event in system.logged.optional[node]}
         found[role] = [
-            str(event)
+            f"{event} (optional)" if event in optional else str(event)
             for event in system.vocabulary.events
             if (role in event.roles if event.name else event in system.handlers[role])
             and event.kind != "start"
@@ -350,7 +317,7 @@ def _hidden(system: System) -> dict[str, list[str]]:
 def _absent(lines: Iterable[Line]) -> list[str]:
     shown: dict[str, bool] = {}
     for line in lines:
-        for layout, value in zip(line.event.layouts, line.fields, strict=True):
+        for layout, value in zip(line.event.layouts, line.values, strict=True):
             name = f"{line.event.name}.{layout.name}"
             shown[name] = shown.get(name, False) or value is not MISSING
     return [name for name, present in shown.items() if not present]

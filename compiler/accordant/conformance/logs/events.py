@@ -56,20 +56,29 @@ class Event:
 class Line:
     """An event in a log. `events` has all that it may be, until the node's role decides.
 
-    `fields` are first JSON, then the module's values, and at last as in `effects.Occurrence`.
+    `values` are its fields, first as JSON and then as the module's values; so are the `variables`
+    that it states. `fields` are as in `effects.Occurrence`.
     """
 
     source: Source
     node: NodeId
     events: tuple[Event, ...]
     peer: NodeId | None
-    fields: tuple[Any, ...]
+    values: tuple[Any, ...] = ()
+    variables: Mapping[str, Any] | None = None
+    fields: tuple[Any, ...] = ()
     position: int = 0  # in the causal order
+    rank: int = 0  # among the lines of its node
 
     @property
     def event(self) -> Event:
         """The event, once it is decided."""
         return self.events[0]
+
+    @property
+    def acts(self) -> bool:
+        """Whether the line has an event, and does not only state variables."""
+        return self.events[0].kind != "variables"
 
     def matches(self, fields: tuple[Any, ...]) -> bool:
         """Whether the fields that the line has are equal to these."""
@@ -87,6 +96,11 @@ class Vocabulary:
         self._named: dict[str, list[Event]] = {}
         self._keys: dict[tuple[Event, tuple[str, ...]], list[str | None]] = {}
         types = Types(module)
+        self.variables: dict[str, dict[str, Shape]] = {}
+        for name, role in module.ROLES.items():
+            shapes = types.variables(role)
+            self.variables[name] = {v: shapes[a] for v, a in role.VARIABLES.items() if a in shapes}
+        self._statements = {role: Event("variables", roles={role}) for role in module.ROLES}
         self.events = [Event(k, roles=set(module.ROLES)) for k in ("start", "crash", "restart")]
         for kind, signatures, classes in (
             ("request", model.requests, module.REQUESTS),
@@ -149,6 +163,19 @@ class Vocabulary:
         near = near or (get_close_matches(folded(name[:100]), names, 1, 0.75) if kind else [])
         return names[near[0]] if near else None
 
+    def listed(self, option: str, texts: Iterable[str]) -> frozenset[Event]:
+        """Return the events that an option names: one by one, by kind, or as `all`."""
+        found: set[Event] = set()
+        for text in texts:
+            events = self.events if text == "all" else self.named(text)
+            events = events or [event for event in self.events if event.kind == text]
+            if not events:
+                near = self.suggestion(text)
+                advice = f"did you mean `{near}`?" if near else f"it has: {self.listing()}"
+                raise LogError(f"{option}: the spec has no event `{text}`; {advice}")
+            found.update(events)
+        return frozenset(found)
+
     def listing(self) -> str:
         """Return the names of all events."""
         return ", ".join(dict.fromkeys(event.name or event.kind for event in self.events))
@@ -156,11 +183,13 @@ class Vocabulary:
     def line(self, source: Source, record: Mapping[str, Any]) -> Line | None:
         """Return the event in a record, or None if it is unrelated. Raises `LogError`."""
         text = record.get("event")
+        if text is None and record.get("node") is not None:
+            return self._statement(source, record)
         if not isinstance(text, str):
             return None
         if not (events := self.named(text)):
             self.unknown.setdefault(text, source)
-            return None
+            return self._statement(source, record)
         node, sender, receiver = (_node(source, record, key) for key in ("node", "from", "to"))
         if node is None:
             raise LogError(
@@ -187,7 +216,34 @@ class Vocabulary:
         data = given if isinstance(given, Mapping) else record
         keys = self._field_keys(source, events[0], tuple(data), nested)
         fields = tuple([MISSING if key is None else data[key] for key in keys])
-        return Line(source, node, tuple(events), peer, fields)
+        stated = self._stated(source, record) if nested or "variables" not in keys else None
+        return Line(source, node, tuple(events), peer, fields, stated)
+
+    def _statement(self, source: Source, record: Mapping[str, Any]) -> Line | None:
+        """Return a line without an event of the spec, if it states variables."""
+        if (stated := self._stated(source, record)) is None:
+            return None
+        if (node := _node(source, record, "node")) is None:
+            raise LogError(f"{source}: this line states variables, but has no `node`")
+        roles = [role for role, own in self.variables.items() if stated.keys() <= own.keys()]
+        events = tuple(self._statements[role] for role in roles or self.variables)
+        return Line(source, node, events, None, (), stated)
+
+    def _stated(self, source: Source, record: Mapping[str, Any]) -> dict[str, Any] | None:
+        """Return the variables in a record, by their names in the spec."""
+        if not isinstance(given := record.get("variables"), Mapping):
+            return None
+        names, found = dict.fromkeys(v for own in self.variables.values() for v in own), {}
+        for key, value in given.items():
+            if (name := find_name(str(key), names)) is not None:
+                found[name] = value
+            else:
+                self.advice.setdefault(
+                    f"variables.{key}",
+                    f"{source}: the spec has no variable `{key!s:.40}`, so it is not checked; "
+                    f"it has: {', '.join(names) or 'none'}",
+                )
+        return found or None
 
     def _field_keys(
         self, source: Source, event: Event, keys: tuple[str, ...], nested: bool

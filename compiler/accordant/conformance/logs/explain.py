@@ -4,17 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
-from typing import Any, NamedTuple, assert_never
+from typing import Any, NamedTuple, TypeAlias, assert_never
 
 from accordant_runtime.contract import NodeId
 from accordant_runtime.integers import show
 
 from accordant.conformance.abstraction import Unnamed
 from accordant.conformance.logs.events import EFFECTS, MISSING, Event, Line
+from accordant.conformance.logs.guards import Guard, bypassing, disabling, required
 from accordant.conformance.logs.handlers import Handler
-from accordant.conformance.logs.moves import Due, State
+from accordant.conformance.logs.moves import Due, Move, State
 from accordant.conformance.logs.search import Search, path
 from accordant.conformance.logs.system import System
+from accordant.conformance.logs.unsynced import Changes
 from accordant.finite.integers import OTHER, lookup
 from accordant.finite.structure import Row
 from accordant.model.layout import (
@@ -40,11 +42,14 @@ _SHOWN = 8
 _EMPTY = ("0", "false", "none", "{}", "[]")
 """Map entries with these values are left out, unless the line mentions their key."""
 
+_Keys: TypeAlias = Sequence[tuple[FieldLayout, Any]]
+
 
 class Explanation(NamedTuple):
     """Why a line is not explained, in one of the executions that explain all lines before it.
 
     `before` has the earlier values of the variables that the faulty step read and then changed.
+    `guards` are the conditions that keep the spec from having the line's effect.
     """
 
     reason: str
@@ -52,6 +57,7 @@ class Explanation(NamedTuple):
     variables: tuple[tuple[str, str], ...] = ()
     handlers: tuple[tuple[str, str], ...] = ()
     before: tuple[tuple[str, str], ...] = ()
+    guards: tuple[Guard, ...] = ()
 
 
 def _column(system: System, sort: Sort, value: Any) -> str:
@@ -106,8 +112,7 @@ def describe(system: System, event: Event, fields: Sequence[Any], peers: Iterabl
 
 
 def _declared(system: System, node: NodeId) -> list[VariableLayout]:
-    role = next(r for r in system.model.roles if r.name == system.members.roles[node])
-    return [v for v in role.variables if v.kind not in ("ghost", "const") and v.name != "phase"]
+    return list(system.variables[system.members.roles[node]].values())
 
 
 def _read_by(system: System, node: NodeId, handlers: Iterable[Handler]) -> list[VariableLayout]:
@@ -115,20 +120,23 @@ def _read_by(system: System, node: NodeId, handlers: Iterable[Handler]) -> list[
     return [v for v in _declared(system, node) if not read.isdisjoint(symbols_in(v.stored))]
 
 
-def _variables(system: System, line: Line, variables: Iterable[VariableLayout]) -> dict[str, str]:
-    """Return the current values of variables of the line's node."""
+def variable_texts(
+    system: System, node: NodeId, variables: Iterable[VariableLayout], line: Line | None = None
+) -> dict[str, str]:
+    """Return the current values of a node's variables; maps begin with the keys in a line."""
     now, found = system.state.structure, {}
+    keys = [] if line is None else list(zip(line.event.layouts, line.fields, strict=True))
     for variable in variables:
         rows: dict[Symbol, list[Row]] = {}
         for symbol in symbols_in(variable.stored):
             table = now.relations[symbol] if symbol.result == BOOL else now.functions[symbol]
-            rows[symbol] = [row for row in table if row[0] == line.node]
-        found[variable.name] = _stored(system, line, variable.stored, (line.node,), rows)
+            rows[symbol] = [row for row in table if row[0] == node]
+        found[variable.name] = _stored(system, keys, variable.stored, (node,), rows)
     return found
 
 
 def _stored(
-    system: System, line: Line, stored: Stored, at: Row, rows: Mapping[Symbol, Sequence[Row]]
+    system: System, keys: _Keys, stored: Stored, at: Row, rows: Mapping[Symbol, Sequence[Row]]
 ) -> str:
     """Return the value for a node and map keys. `rows` are the rows that begin with these."""
     now = system.state.structure
@@ -151,20 +159,20 @@ def _stored(
         case StoredSet():
             return f"{{{_few(contents(stored.symbol, stored.element))}}}"
         case StoredProduct():
-            parts = (_stored(system, line, part, at, rows) for part in stored.parts)
+            parts = (_stored(system, keys, part, at, rows) for part in stored.parts)
             return f"{stored.record or ''}({', '.join(parts)})"
         case StoredMap():
-            return _map(system, line, stored, at, rows)
+            return _map(system, keys, stored, at, rows)
     assert_never(stored)
 
 
 def _map(
-    system: System, line: Line, stored: StoredMap, at: Row, rows: Mapping[Symbol, Sequence[Row]]
+    system: System, keys: _Keys, stored: StoredMap, at: Row, rows: Mapping[Symbol, Sequence[Row]]
 ) -> str:
     """Return a map, beginning with the keys in the line. The key `_` stands for all others."""
     groups: dict[Row, dict[Symbol, list[Row]]] = {
         value: {}
-        for layout, value in zip(line.event.layouts, line.fields, strict=True)
+        for layout, value in keys
         if layout.shape == stored.key and isinstance(value, tuple)
     }
     mentioned, end = set(groups), len(at) + len(leaves(stored.key))
@@ -172,7 +180,7 @@ def _map(
         for row in rows.get(symbol, ()):
             groups.setdefault(row[len(at) : end], {}).setdefault(symbol, []).append(row)
     entries = {
-        key: (_row(system, stored.key, key), _stored(system, line, stored.value, at + key, own))
+        key: (_row(system, stored.key, key), _stored(system, keys, stored.value, at + key, own))
         for key, own in groups.items()
     }
     dense = any(name == "_" and text not in _EMPTY for name, text in entries.values())
@@ -214,7 +222,8 @@ def worth_logging(system: System, line: Line) -> list[str]:
     own = system.handlers[roles[node]]
     direct = [h for hs in own.values() for h in hs if (event.kind, event.name) in h.emits]
     direct = direct if event.kind in EFFECTS else own.get(event, [])
-    read = {s for v in _read_by(system, node, direct) for s in symbols_in(v.stored)}
+    stated = (v for v in _declared(system, node) if v.name in (line.variables or ()))
+    read = {s for v in (*_read_by(system, node, direct), *stated) for s in symbols_in(v.stored)}
     local = [(other, trigger) for other, trigger in hidden if other == node]
     found = [(n, e) for n, e in local if any(h in direct for h in own[e])]
     if event.kind == "receive":
@@ -246,30 +255,31 @@ def explain(search: Search) -> Explanation:
     """Explain the first line that a search did not explain."""
     system, line = search.system, search.line
     assert line is not None
+    if search.mismatch is not None and search.mismatch[0] is line:
+        return _mismatch(search, *search.mismatch)
     allowed: dict[str, None] = {}
     for state in reversed(search.furthest):
         search.goto(state)
         allowed = dict.fromkeys(islice(_allowed(search, state, line), 3 * _SHOWN)) | allowed
     state, node, event = search.furthest[0], line.node, line.event
     role = system.members.roles[node]
-    last = next((m for m in path(state) if m.node == node and m.due is None), None)
+    steps = ((s, m) for s, m in path(state) if m.node == node and m.event in system.handlers[role])
+    origin, last = next(steps, (state, None))
     step = "its last step"
     if last is not None and last.line is not None:
         step = f"`{last.event}` at {last.line.source}"
     handlers = [last.handler] if last is not None and last.handler is not None else []
     dues, earlier = state.dues[search.moves.index[node]], dict[str, str]()
+    guards = _guards(search, line, origin, last) if event.kind in EFFECTS else []
     if role not in event.roles:
         reason, handlers = f"{node} is a {role}, which has no `{event}`", []
     elif any(due.required for due in dues):
         reason = f"{step} has effects that {node} must log first"
         alike = [_differences(system, line, due) for due in dues if due.event is event]
         if closest := min(alike, key=len, default=None):
-            reason = f"{step} has this effect with other values: {'; '.join(closest)}"
-        origin = state
-        while origin.move is not last and origin.parent is not None:
-            origin = origin.parent
+            reason, guards = f"{step} has this effect with other values: {'; '.join(closest)}", []
         search.goto(origin.parent or origin)
-        earlier = _variables(system, line, _read_by(system, node, handlers))
+        earlier = variable_texts(system, node, _read_by(system, node, handlers), line)
         search.goto(state)
     elif event.kind in EFFECTS:
         every = (handler for own in system.handlers[role].values() for handler in own)
@@ -280,22 +290,78 @@ def explain(search: Search) -> Explanation:
     elif event.kind in ("crash", "restart"):
         model = "`stops`, so it cannot restart" if role in system.stops else "`never crashes`"
         reason, handlers = f"the role {role} {model}", []
-    elif system.phase(node) != "Up":
+    elif system.phase(node) == "Down" and last is not None and last.line is not None:
         reason, handlers = f"{node} is not running", []
+    elif event.kind != "receive":
+        reason, handlers = f"{node} cannot start or recover without other lines first", []
+    elif (order := system.network.order(event.name)) is not None:
+        reason, handlers = f"its `{order}` link cannot deliver this {event.name} here", []
     else:
-        order = system.network.order(event.name)
-        link = "the network" if order is None else f"its `{order}` link"
-        reason, handlers = f"{link} cannot deliver this {event.name} here", []
+        reason, handlers = f"no step of {line.peer or 'any node'} has sent this {event.name}", []
     read = _read_by(system, node, handlers or system.handlers[role].get(event, []))
-    rest = [variable for variable in _declared(system, node) if variable not in read]
-    variables = _variables(system, line, [*read, *rest])
+    variables = _known(search, state, line, read)
     return Explanation(
         reason,
         tuple(allowed)[: 2 * _SHOWN],
         tuple(variables.items()),
         tuple((h.action.name, str(h.action.span)) for h in handlers if h.action.span is not None),
-        tuple((name, text) for name, text in earlier.items() if text != variables[name]),
+        tuple((name, text) for name, text in earlier.items() if text != variables.get(name, text)),
+        tuple(dict.fromkeys(guards))[:4],
     )
+
+
+def _known(search: Search, state: State, line: Line, first: list[VariableLayout]) -> dict[str, str]:
+    """Return the variables of the line's node that are not unknown, beginning with `first`."""
+    every = [*first, *(v for v in _declared(search.system, line.node) if v not in first)]
+    known = (v for v in every if (line.node, v.name) not in state.unknown)
+    return variable_texts(search.system, line.node, known, line)
+
+
+def _mismatch(search: Search, line: Line, state: State, change: Changes) -> Explanation:
+    """Explain a line whose variables are not those after its step, which makes this change."""
+    system, live = search.system, search.system.state
+    search.goto(state)
+    undo = live.inverse(change)
+    live.move(change)
+    layouts, reasons = system.variables[system.members.roles[line.node]], []
+    differences = search.moves.differences(line)
+    variables = _known(search, state, line, [layouts[name] for name in differences])
+    for name, correction in differences.items():
+        allowed, back = variable_texts(system, line.node, [layouts[name]]), live.inverse(correction)
+        live.move(correction)
+        stated = variable_texts(system, line.node, [layouts[name]])
+        live.move(back)
+        reasons.append(f"`{name}` is {stated[name]}, but the spec allows {allowed[name]}")
+    live.move(undo)
+    return Explanation("; ".join(reasons), (), tuple(variables.items()))
+
+
+def _guards(search: Search, line: Line, origin: State, last: Move | None) -> list[Guard]:
+    """Return why the node's `last` step, or else any next one, lacks the effect of a line."""
+    system, node, event = search.system, line.node, line.event
+    emitting = [
+        (trigger, handler)
+        for trigger, own in system.handlers[system.members.roles[node]].items()
+        for handler in own
+        if (event.kind, event.name) in handler.emits
+    ]
+    found: list[Guard] = []
+    if last is not None and origin.parent is not None:
+        search.goto(origin.parent)
+        for handler in (handler for trigger, handler in emitting if trigger is last.event):
+            if handler is last.handler:
+                found += bypassing(system, handler, origin.arguments, event)
+            elif last.line is not None:
+                sender = last.packet.sender if last.packet else last.line.peer
+                known = search.moves.bound(handler, node, last.line.fields, sender)
+                found += disabling(
+                    system, handler, {v: x for v, x in known.items() if x is not None}
+                )
+        search.goto(search.furthest[0])
+    for trigger, handler in () if found else emitting:
+        failing = list(disabling(system, handler, {handler.action.node: node}))
+        found += failing or required(handler, trigger, event)
+    return found
 
 
 def _allowed(search: Search, state: State, line: Line) -> Iterator[str]:
@@ -306,8 +372,8 @@ def _allowed(search: Search, state: State, line: Line) -> Iterator[str]:
     def texts(effects: Iterable[Due]) -> list[str]:
         return [describe(system, due.event, due.fields, due.receivers) for due in effects]
 
-    if required := [due for due in dues if due.required]:
-        yield from texts(required)
+    if pending := [due for due in dues if due.required]:
+        yield from texts(pending)
         return
     if line.event.kind == "receive":
         senders = system.senders(line.event)

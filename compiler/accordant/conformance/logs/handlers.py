@@ -7,7 +7,7 @@ cannot explain has no execution in the model either. Steps of different nodes th
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import NamedTuple
 
 from accordant_runtime.contract import Module
@@ -18,7 +18,8 @@ from accordant.conformance.actions import event_shapes, trigger_name
 from accordant.conformance.slice import without_unused_quorums
 from accordant.finite.sweeps import ghosts
 from accordant.model import forms, system
-from accordant.model.layout import Flat, Leaf, Product, Variant, leaves
+from accordant.model.layout import Flat, Leaf, Product, Variant, leaves, symbols_in
+from accordant.model.substitute import substitute
 from accordant.model.system import Action, Choice, Effect, Elements, Model
 from accordant.model.term import (
     BOOL,
@@ -167,6 +168,8 @@ class Handler:
 
     `copies` says where an input appears unchanged in an effect that every such step has: the
     effect, the field and the column. The guard limits a `stored` input to what the node holds.
+    Whether it is enabled depends on the variables in `tests`, and what it does on those in `needs`.
+    It `overwrites` others, whatever they were.
     """
 
     def __init__(self, model: Model, module: Module, types: Types, action: Action) -> None:
@@ -207,6 +210,20 @@ class Handler:
         # A crash only resets variables: what it reads of one cannot affect any other.
         read = [action.guard] if isinstance(action.trigger, system.Crashed) else _terms(action)
         self.reads = {symbol for term in read for symbol in symbols_of(term)}
+        role = next(role for role in model.roles if role.name == action.role)
+        symbols = {variable.name: set(symbols_in(variable.stored)) for variable in role.variables}
+
+        def variables(terms: Iterable[Term]) -> set[str]:
+            found = {symbol for term in terms for symbol in symbols_of(term)}
+            return {name for name, own in symbols.items() if own & found}
+
+        contents = {v for content in action.contents for v in content.variables}
+        direct = contents.isdisjoint(free_variables(action.guard))
+        self.tests = variables([action.guard, *(c.formula for c in action.contents if not direct)])
+        written = (substitute(u.value, {u.formals[0]: action.node}) for u in action.updates)
+        self.needs = variables([*_terms(replace(action, updates=())), *written])
+        self.needs |= {n for n, own in symbols.items() if set() < own & action.changed < own}
+        self.overwrites = {n for n, own in symbols.items() if own & action.changed} - self.needs
 
     def precondition(self, known: Collection[Var]) -> Term:
         """Return the part of the guard that mentions only `known` parameters."""

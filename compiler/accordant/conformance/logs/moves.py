@@ -5,13 +5,14 @@ can matter, or else adds a reason to `bounds`.
 
 Only the node of the first unexplained line has to move, and the nodes whose messages it may be
 waiting for, transitively. That is a stubborn set: steps of different nodes commute, and a step of
-any other node cannot enable one of theirs.
+any other node cannot enable one of theirs. A move that changes nothing, and that no execution is
+better off without, is the only move of its state.
 """
 
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, islice
 from math import inf
@@ -24,16 +25,24 @@ from accordant.conformance.logs.events import EFFECTS, MISSING, Event, Line
 from accordant.conformance.logs.handlers import Handler, Input
 from accordant.conformance.logs.network import Packet, Ranked, atoms
 from accordant.conformance.logs.system import System
+from accordant.conformance.logs.unsynced import Unsynced
 from accordant.conformance.logs.values import Anonymous, Context, product
+from accordant.conformance.logs.variables import assignment
 from accordant.finite.stepping import Change
 from accordant.finite.structure import Row
-from accordant.model.layout import Leaf
+from accordant.model.layout import Leaf, symbols_in
 from accordant.model.sorts import SetSort
 from accordant.model.system import Effect
 from accordant.model.term import Sort, Symbol, Var
 
 _HIDDEN = {"start": 0.1, "restart": 0.1, "receive": 1, "request": 1.5, "timeout": 2.5, "crash": 4}
 """The cost of a hidden step that cannot produce its node's next line."""
+
+_PHASES = {"start": "Fresh", "restart": "Down"}
+"""The phase in which a node has an event, unless that is `Up`."""
+
+_GRANTED = 4
+"""The cost of receiving a message that no step has sent."""
 
 AHEAD = 1.5
 """The cost of explaining a line of another node first."""
@@ -64,7 +73,8 @@ class Move(NamedTuple):
     """An attempt to extend an execution. Without a `handler`, the event changes no variable.
 
     `line` is the line of the trigger, or of the `due` effect at that index. `packet` leaves the
-    network. If there are `ignorers`, the move is possible only if all of them can be disabled.
+    network. If there are `ignorers`, the move is possible only if all of them can be disabled. A
+    `granted` message is received or sent although no step of the execution sends it.
     """
 
     node: NodeId
@@ -75,6 +85,7 @@ class Move(NamedTuple):
     packet: Packet | None = None
     due: int | None = None
     ignorers: Sequence[tuple[Handler, Mapping[Var, Any]]] = ()
+    granted: tuple[Packet, ...] = ()
 
 
 @dataclass(slots=True, eq=False)
@@ -84,6 +95,11 @@ class State:
     `cursors` count each node's explained lines, `done` is their sum, and `level` is the position of
     the first unexplained line. `key` identifies the variables and the network; `anonymous` are the
     facts about them that hold an anonymous value. `picked` has the highest hidden ordered values.
+    `unsynced` has the steps that the next crash of a node will undo. The `unknown` variables, each
+    with its node, still have the value from before the log, which nothing has depended on.
+
+    `arguments` are those of the last step. `returned` messages are in flight again, and `note` is
+    for the report: `lost` or `assumed`, with a text.
     """
 
     parent: State | None
@@ -99,6 +115,17 @@ class State:
     change: Mapping[Symbol, Change] = field(default_factory=dict)
     undo: Mapping[Symbol, Change] = field(default_factory=dict)
     sent: Sequence[Packet] = ()
+    unsynced: Mapping[NodeId, tuple[Unsynced, ...]] = field(default_factory=dict)
+    unknown: frozenset[tuple[NodeId, str]] = frozenset()
+    arguments: Mapping[Var, Any] = field(default_factory=dict)
+    returned: Sequence[Packet] = ()
+    note: tuple[str, str] | None = None
+
+    def lacks(self, node: NodeId, names: Iterable[str]) -> str | None:
+        """Return one of these variables that is unknown."""
+        if not self.unknown:
+            return None
+        return min((name for name in names if (node, name) in self.unknown), default=None)
 
 
 Stream: TypeAlias = Iterator[tuple[float, Move | None]]
@@ -112,12 +139,19 @@ def _merged(streams: Sequence[Stream]) -> Stream:
 class Moves:
     """The moves of a system. The system must be in the given state whenever a stream resumes.
 
-    With `alone`, only that node moves, and other nodes may send it anything at any time.
+    With `alone`, only that node moves, and other nodes may send it anything at any time. `trusted`
+    is a node and a position, from which on the lines of others may receive anything from that node.
     """
 
-    def __init__(self, system: System, alone: NodeId | None = None) -> None:
+    def __init__(
+        self,
+        system: System,
+        alone: NodeId | None = None,
+        trusted: tuple[NodeId, int] | None = None,
+    ) -> None:
         self.system = system
         self.alone = alone
+        self._trusted = trusted
         self.bounds: dict[str, None] = {}
         self.index = {node: index for index, node in enumerate(system.members.roles)}
         self.order = system.order if alone is None else system.lines[alone]
@@ -129,6 +163,18 @@ class Moves:
         """Return a node's first unexplained line, or one after it."""
         lines, at = self.system.lines[node], state.cursors[self.index[node]] + ahead
         return lines[at] if at < len(lines) else None
+
+    def next_event(self, state: State, node: NodeId, ahead: int = 0) -> Line | None:
+        """Return what `next_line` does, but pass over lines that only state variables."""
+        while (line := self.next_line(state, node, ahead)) is not None and not line.acts:
+            ahead += 1
+        return line
+
+    def differences(self, line: Line) -> dict[str, dict[Symbol, Change]]:
+        """Return for each variable that is not as a line states it the change that makes it so."""
+        now, stated = self.system.state.structure, self.system.stated(line)
+        changes = {name: assignment(now, line.node, rows) for name, rows in stated.items()}
+        return {name: change for name, change in changes.items() if change}
 
     def silent(self, state: State, node: NodeId) -> bool:
         """Whether the node's log was cut before this point, so that it shows nothing more."""
@@ -154,7 +200,10 @@ class Moves:
         """
         system = self.system
         handlers = system.handlers[system.members.roles[node]]
-        shown = system.logged.others[node]
+        shown = system.logged.others[node] | system.logged.optional[node]
+        layouts = system.variables[system.members.roles[node]]
+        names = {name for line in system.lines[node] for name in line.variables or ()}
+        stated = {symbol for name in names for symbol in symbols_in(layouts[name].stored)}
 
         def visible(effect: tuple[str, str]) -> bool:
             return effect[0] == "send" or system.vocabulary.event("", *effect) in shown
@@ -168,6 +217,7 @@ class Moves:
         }
         while True:
             read = {s for event in found for handler in handlers[event] for s in handler.reads}
+            read |= stated
             more = {e for e, own in handlers.items() if any(h.action.changed & read for h in own)}
             if more <= found:
                 return [event for event in handlers if event in found]
@@ -196,26 +246,49 @@ class Moves:
         yield from _merged(streams)
 
     def _forced(self, state: State, node: NodeId) -> Stream | None:
-        """Return the start or recovery of a node that is not up, if no line can show it."""
+        """Return moves of a node that any execution can make first.
+
+        These explain a line without a step, if no step could explain it instead; or they start or
+        recover a node that is not up, if no line can show that.
+        """
         system, phase = self.system, self.system.phase(node)
-        if phase == "Up":
-            return None
         role, line = system.members.roles[node], self.next_line(state, node)
+        if line is not None and self._settled(state, line):
+            return self._direct(state, node, 0)
+        if phase == "Up" or (line is not None and not line.acts):
+            return None
         event = system.vocabulary.event(role, "start" if phase == "Fresh" else "restart")
         handlers = system.handlers[role].get(event, [])
         effects = (system.vocabulary.event(role, *e) for h in handlers for e in h.emits)
         shown = system.logged.others[node] | system.logged.itself[node]
+        shown |= system.logged.optional[node]
         if not handlers or event in shown or not shown.isdisjoint(effects):
             return None
         if phase == "Down" and line is not None and line.event.kind == "crash":
             return None
         return _merged([self._steps(state, Move(node, event, None, h), 0, None) for h in handlers])
 
+    def _settled(self, state: State, line: Line) -> bool:
+        """Whether a line is true now, so that hidden steps can as well come after it."""
+        system, dues = self.system, state.dues[self.index[line.node]]
+        if line.acts and line not in system.leftover:
+            if not any(due.fits(line) for due in dues):
+                return False
+            own = system.handlers[system.members.roles[line.node]]
+            others = (h for event, _ in self.hidden(state, line.node) for h in own[event])
+            effect = line.event.kind, line.event.name
+            if not any(due.required for due in dues) and any(effect in h.emits for h in others):
+                return False
+        stated = line.variables
+        return not stated or not (state.lacks(line.node, stated) or self.differences(line))
+
     def _relevant(self, state: State, first: NodeId) -> list[NodeId]:
         system, found = self.system, [first]
         for node in found if self.alone is None else ():
             senders = [n for e, ns in self.hidden(state, node) if e.kind == "receive" for n in ns]
             line = self.next_line(state, node)
+            if system.phase(node) != "Up" or any(d.required for d in state.dues[self.index[node]]):
+                senders, line = [], None  # no message enables a move of this node
             if line is not None and line.event.kind == "receive":
                 peers = [n for n in system.senders(line.event) if line.peer in (None, n)]
                 exact = MISSING not in line.fields
@@ -239,6 +312,9 @@ class Moves:
         if line is None or system.impossible(line):
             return
         event, dues = line.event, state.dues[self.index[node]]
+        if not line.acts or line in system.leftover:
+            yield cost, Move(node, event, line, granted=self._leftover(line))
+            return
         if event.kind in EFFECTS:
             fitting = [index for index, due in enumerate(dues) if due.fits(line)]
             yield from ((cost, Move(node, event, line, due=index)) for index in fitting)
@@ -249,6 +325,8 @@ class Moves:
         move = Move(node, event, line)
         if event.kind in ("start", "restart", "crash"):
             handlers = system.handlers[role].get(event, [])
+            if event.kind == "crash" and node in state.unsynced:
+                handlers = []  # see `Search._roll_back`
             if not handlers or (up and event.kind != "crash") or (not up and event.kind == "crash"):
                 yield cost, move
             for handler in handlers:
@@ -258,6 +336,14 @@ class Moves:
             outside = [n for n in senders if self.alone not in (None, n)]
             inside = [n for n in senders if n not in outside]
             streams = [self._trigger(state, move, cost, line.fields, n) for n in outside]
+            for sender in inside:
+                packet = Packet(event.name, sender, node, line.fields)
+                old = system.early(line) and sender in system.running
+                if (old or self._trusts(line, sender)) and not system.network.available(packet):
+                    granted = move._replace(granted=(packet,))
+                    streams.append(
+                        self._trigger(state, granted, cost + _GRANTED, line.fields, sender)
+                    )
             streams.append(
                 self._deliveries(state, move, cost, system.network.matching(line, inside))
             )
@@ -265,23 +351,39 @@ class Moves:
         elif up:
             yield from self._trigger(state, move, cost, line.fields, None)
 
+    def _trusts(self, line: Line | None, sender: NodeId) -> bool:
+        if self._trusted is None or line is None:
+            return False
+        return self._trusted[0] == sender != line.node and line.position >= self._trusted[1]
+
+    def _leftover(self, line: Line) -> tuple[Packet, ...]:
+        """Return the messages of a line whose step began before the log."""
+        if line.event.kind != "send":
+            return ()
+        receivers = (n for n in self.system.senders(line.event) if line.peer in (None, n))
+        return tuple(Packet(line.event.name, line.node, n, line.fields) for n in receivers)
+
     def hidden_steps(self, state: State, node: NodeId, guided: bool = True) -> list[Stream]:
         """Return the steps whose trigger is hidden; if not `guided`, whatever the next line is."""
         system, line = self.system, self.next_line(state, node)
         if any(due.required for due in state.dues[self.index[node]]):
             return []
-        target = self.order[state.level]
+        if line is not None and line.rank == 0 and node in system.running:
+            return []  # these steps are before the log
+        target, line = self.order[state.level], self.next_event(state, node) or line
         hints = list(islice(atoms((() if line is None else line.fields, target.fields)), 8))
         wanted = None if line is None else (line.event.kind, line.event.name)
         streams = []
         for event, peers in self.hidden(state, node):
-            if event.kind in ("receive", "request", "timeout") and system.phase(node) != "Up":
+            if system.phase(node) != _PHASES.get(event.kind, "Up"):
                 continue
             handlers = system.handlers[system.members.roles[node]][event]
             cost = 0.3 if any(wanted in h.emits for h in handlers) else _HIDDEN[event.kind]
             move, fields = Move(node, event), (MISSING,) * len(event.layouts)
             outside = [n for n in peers if n is None or self.alone not in (None, n)]
             streams += [self._trigger(state, move, cost, fields, n, guided) for n in outside]
+            trusted = (n for n in peers if self._trusts(line, n))
+            streams += [self._trigger(state, move, _GRANTED, fields, n) for n in trusted]
             if inside := [n for n in peers if n not in outside]:
                 packets = system.network.inbox(node, event.name, inside, hints)
                 streams.append(self._deliveries(state, move, cost, packets, guided))
@@ -324,7 +426,7 @@ class Moves:
         """Yield the ways to handle or ignore an event, some of whose `fields` may be missing."""
         system = self.system
         handlers = [
-            (handler, self._bound(handler, move.node, fields, sender))
+            (handler, self.bound(handler, move.node, fields, sender))
             for handler in system.handlers[system.members.roles[move.node]].get(move.event, ())
             if handler.sender is None
             or handler.sender.sort.name == system.members.roles[sender or ""]
@@ -335,13 +437,13 @@ class Moves:
         ]
         if move.line is not None or (move.packet and system.network.order(move.packet.name)):
             streams.append(self._ignored(state, move, cost, handlers))
-        after = self.next_line(state, move.node, 1)
+        after = self.next_event(state, move.node, 1)
         if move.line is not None and after is not None and after.event.kind == "crash":
             # The node may have crashed between writing the line and finishing the step.
             streams.append(iter([(cost + 1, move._replace(packet=None))]))
         return _merged(streams)
 
-    def _bound(
+    def bound(
         self, handler: Handler, node: NodeId, fields: Row, sender: NodeId | None
     ) -> dict[Var, Any]:
         """Return the parameters that an event determines."""
@@ -453,7 +555,8 @@ class Moves:
         key = (handler, tuple(known))
         if key not in self._preconditions:
             self._preconditions[key] = system.machine.compile(handler.precondition(known), key[1])
-        if self._preconditions[key](system.state.structure, *known.values()):
+        unknown = state.lacks(move.node, handler.tests)
+        if unknown or self._preconditions[key](system.state.structure, *known.values()):
             variables = [v for one in inputs for v in one.variables]
             rows = self._candidates(state, move, inputs, guided)
             for extra, row in rows if guided else islice(rows, 12):
@@ -480,7 +583,7 @@ class Moves:
         while (line := self.next_line(state, node, ahead)) is not None:
             if line.event is event:
                 return line
-            if (line.event.kind, line.event.name) not in handler.emits:
+            if line.acts and (line.event.kind, line.event.name) not in handler.emits:
                 break
             ahead += 1
         return ahead > 0 and (line is None or line.event.kind == "crash")
@@ -492,7 +595,10 @@ class Moves:
         for sort in (sort for one in inputs for sort in values.sampled(one.shape) if complete):
             name = sort.name.removesuffix(" value")
             self.bounds[f"only some values of {name} were tried in `{move.event}`"] = None
-        held = frozenset(a for a in atoms(state.anonymous) if isinstance(a, Anonymous))
-        width = sum(len(one.variables) for one in inputs)
-        context = Context(self.order[state.level].position, move.node, held, state.picked, width)
+        context = self.context(state, move.node, sum(len(one.variables) for one in inputs))
         return product([values.rows(one.shape, context) for one in inputs])
+
+    def context(self, state: State, node: NodeId, inputs: int) -> Context:
+        """Return what the candidates for some inputs of a node depend on."""
+        held = frozenset(a for a in atoms(state.anonymous) if isinstance(a, Anonymous))
+        return Context(self.order[state.level].position, node, held, state.picked, inputs)

@@ -50,19 +50,39 @@ class Decoder(PlainCodec):
 
     def fields(self, line: Line) -> tuple[Any, ...]:
         """Return the fields of a line as the module's values. Raises `LogError`."""
-        self._source, event, values = line.source, line.event, []
-        for layout, shape, data in zip(event.layouts, event.shapes, line.fields, strict=True):
-            try:
-                values.append(data if data is MISSING else self.decode(shape, data))
-            except (CodecError, RecursionError) as error:
-                where = f"{line.source}: the field `{layout.name}` of `{event.name}`"
-                raise LogError(f"{where}: {error}") from None
-            if isinstance(shape, IntShape) and data is not MISSING and values[-1] > LARGEST_COUNTER:
-                raise LogError(
-                    f"{line.source}: `{layout.name}` is a counter, which starts at 0 and is "
-                    f"followed up to {LARGEST_COUNTER:,}; declare its type as `ordered` or `int`"
-                )
-        return tuple(values)
+        event = line.event
+        parts = zip(event.layouts, event.shapes, line.values, strict=True)
+        return tuple(
+            [self._value(line, x.name, shape, data, event.name) for x, shape, data in parts]
+        )
+
+    def variables(self, line: Line, role: str, shapes: Mapping[str, Shape]) -> dict[str, Any]:
+        """Return the variables that a line states as the module's values. Raises `LogError`."""
+        stated = line.variables or {}
+        for name in stated.keys() - shapes.keys():
+            raise LogError(f"{line.source}: {line.node} is a {role}, which has no `{name}`")
+        return {name: self._value(line, name, shapes[name], stated[name]) for name in stated}
+
+    def note_variables(self, line: Line, roles: Iterable[Mapping[str, Shape]]) -> None:
+        """Collect the nodes in a line's variables before its role is known, if no role differs."""
+        for name, data in (line.variables or {}).items():
+            first, *others = (shapes[name] for shapes in roles if name in shapes)
+            if all(other == first for other in others):
+                self._value(line, name, first, data)
+
+    def _value(self, line: Line, name: str, shape: Shape, data: Any, event: str = "") -> Any:
+        self._source = line.source
+        try:
+            value = data if data is MISSING else self.decode(shape, data)
+        except (CodecError, RecursionError) as error:
+            where = f"the field `{name}` of `{event}`" if event else f"the variable `{name}`"
+            raise LogError(f"{line.source}: {where}: {error}") from None
+        if isinstance(shape, IntShape) and data is not MISSING and value > LARGEST_COUNTER:
+            raise LogError(
+                f"{line.source}: `{name}` is a counter, which starts at 0 and is "
+                f"followed up to {LARGEST_COUNTER:,}; declare its type as `ordered` or `int`"
+            )
+        return value
 
     def find_owners(self, lines: Iterable[Line], may_own: Callable[[str, NodeId], bool]) -> None:
         """Find the owners of bare numbers, and then forget the values that lacked them.
@@ -198,6 +218,7 @@ def by_node(
     A `start` that is not the node's first line is a restart.
     """
     found: dict[NodeId, list[Line]] = {node: [] for node in members.roles}
+    last: dict[NodeId, str] = {}
     for line in lines:
         role, own = members.roles[line.node], found[line.node]
         if len(line.events) > 1:
@@ -205,20 +226,24 @@ def by_node(
             if len(events) > 1:
                 raise ambiguous(line.source, events)
             line.events = (events[0],)
-        if line.event.kind == "start" and own:
+        if line.event.kind == "start" and line.node in last:
             line.events = (vocabulary.event(role, "restart"),)
-        if line.event.kind == "restart" and not (own and own[-1].event.kind == "crash"):
-            own.append(Line(line.source, line.node, (vocabulary.event(role, "crash"),), None, ()))
+        if line.event.kind == "restart" and last.get(line.node) != "crash":
+            crash = vocabulary.event(role, "crash")
+            own.append(Line(line.source, line.node, (crash,), None, position=line.position))
         own.append(line)
+        if line.acts:
+            last[line.node] = line.event.kind
     return found
 
 
 class Logged:
     """The events of which a node's log has every occurrence. All others are hidden.
 
-    An event is logged by a role if any of its nodes has such a line, or if it is `declared`. A node
-    without lines logs nothing. Messages from a node to itself count as events of their own, since
-    many programs do not pass them through their transport.
+    An event is logged by a role if any of its nodes has such a line, or if it is `stated`, unless
+    it is `optional`: then it is hidden, but can have lines. A node without lines logs nothing.
+    Messages from a node to itself count as events of their own, since many programs do not pass
+    them through their transport.
     """
 
     def __init__(
@@ -226,17 +251,12 @@ class Logged:
         vocabulary: Vocabulary,
         members: Members,
         lines: Mapping[NodeId, Sequence[Line]],
-        declared: Iterable[str],
+        stated: frozenset[Event],
+        optional: frozenset[Event],
     ) -> None:
-        stated: set[Event] = set()
-        for text in declared:
-            events = vocabulary.events if text == "all" else vocabulary.named(text)
-            events = events or [event for event in vocabulary.events if event.kind == text]
-            if not events:
-                near = vocabulary.suggestion(text)
-                advice = f"did you mean `{near}`?" if near else f"it has: {vocabulary.listing()}"
-                raise LogError(f"--logged: the spec has no event `{text}`; {advice}")
-            stated.update(events)
+        crashes = {vocabulary.event("", kind) for kind in ("crash", "restart")}
+        optional = optional if optional.isdisjoint(crashes) else optional | crashes
+        self.optional: dict[NodeId, frozenset[Event]] = {}
         kinds: dict[str, set[tuple[Event, bool]]] = defaultdict(set)
         for node, own in lines.items():
             kinds[members.roles[node]].update((line.event, line.peer == node) for line in own)
@@ -250,10 +270,11 @@ class Logged:
             others = {event for event, own in seen if not own} | (stated if seen else set())
             if start in others or restart in others:
                 others |= {crash, restart}
-            if not lines[node] or lines[node][0].event is not start:
+            if next((line.event for line in lines[node] if line.acts), None) is not start:
                 others.discard(start)
-            self.others[node] = frozenset(others)
-            self.itself[node] = frozenset(event for event, own in seen if own)
+            self.others[node] = frozenset(others - optional)
+            self.itself[node] = frozenset(event for event, own in seen if own) - optional
+            self.optional[node] = optional.intersection(line.event for line in lines[node])
 
     def __call__(self, node: NodeId, event: Event, peer: NodeId | None = None) -> bool:
         """Whether the node logs an event; of a message, with this peer."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import heapq
 from collections import defaultdict
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from accordant_runtime.contract import NodeId
@@ -47,21 +47,42 @@ class _Sends:
         return not self._known.isdisjoint(self._keys(receive))
 
 
+class Receives:
+    """Receive lines, which contain each message that one of them can stand for."""
+
+    def __init__(self, lines: Iterable[Line]) -> None:
+        self._rows = set(map(_columns, lines))
+        self._masks = set(map(_mask, self._rows))
+
+    def __contains__(self, columns: tuple[Any, ...]) -> bool:
+        return any(
+            tuple([x if index in mask else MISSING for index, x in enumerate(columns)])
+            in self._rows
+            for mask in self._masks
+        )
+
+
 def causal_order(
     vocabulary: Vocabulary,
     members: Members,
     lines: Mapping[NodeId, Sequence[Line]],
     logged: Logged,
     cut: Collection[NodeId],
+    early: Callable[[Line], bool],
 ) -> tuple[list[Line], tuple[Line, bool] | None]:
     """Return the lines that can be ordered, and a receive that cannot, if there is one.
 
     The receive comes with whether some later line does send its message. No execution reaches it,
     because all its possible senders log that message. `cut` nodes may have sent anything after
-    their last line. On entry, `Line.position` is the order of the files, which breaks ties.
+    their last line, and an `early` line may receive what was sent before the log. On entry,
+    `Line.position` is the order of the files, which breaks ties.
     """
     everything = [line for own in lines.values() for line in own]
     sends, cursors = _Sends(everything), dict.fromkeys(lines, 0)
+    everywhere = _Sends(everything)
+    for line in everything:
+        if line.event.kind == "send":
+            everywhere.add(line)
     nodes = {role: members.of(role) for role in set(members.roles.values())}
 
     def ready(line: Line) -> bool:
@@ -69,9 +90,14 @@ def causal_order(
             return True
         send = vocabulary.event("", "send", line.event.name)
         senders = [n for role in line.event.peers for n in nodes[role] if line.peer in (None, n)]
-        return not senders or any(
-            not logged(node, send, line.node) or (node in cut and cursors[node] == len(lines[node]))
-            for node in senders
+        return (
+            not senders
+            or (early(line) and not everywhere.explains(line))
+            or any(
+                not logged(node, send, line.node)
+                or (node in cut and cursors[node] == len(lines[node]))
+                for node in senders
+            )
         )
 
     # Files with different nodes have no common order, so their lines are spread evenly.
@@ -84,10 +110,14 @@ def causal_order(
     heap = sorted(entry(node) for node in lines if lines[node])
     order: list[Line] = []
     blocked: list[NodeId] = []
-    while heap:
-        _, node = heapq.heappop(heap)
+    while heap or any(early(lines[node][cursors[node]]) for node in blocked):
+        if released := not heap:
+            heads = (lines[node][cursors[node]] for node in blocked)
+            blocked.remove(node := min(filter(early, heads), key=lambda x: x.rank).node)
+        else:
+            _, node = heapq.heappop(heap)
         line = lines[node][cursors[node]]
-        if not ready(line):
+        if not released and not ready(line):
             blocked.append(node)
             continue
         order.append(line)
@@ -102,9 +132,6 @@ def causal_order(
                 heapq.heappush(heap, entry(blocked.pop()))
     if not blocked:
         return order, None
-    for line in everything:
-        if line.event.kind == "send":
-            sends.add(line)
-    heads = [lines[node][cursors[node]] for node in sorted(blocked, key=entry)]
-    first = min(heads, key=sends.explains)
-    return order, (first, sends.explains(first))
+    stuck = [lines[node][cursors[node]] for node in sorted(blocked, key=entry)]
+    first = min(stuck, key=everywhere.explains)
+    return order, (first, everywhere.explains(first))

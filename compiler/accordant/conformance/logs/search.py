@@ -13,9 +13,9 @@ exclusive or of a random 128-bit number for each fact in which they differ from 
 from __future__ import annotations
 
 import heapq
-from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections import defaultdict
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from itertools import count
 from math import ceil, log2
 from random import Random
@@ -28,7 +28,9 @@ from accordant.conformance.logs.handlers import Handler
 from accordant.conformance.logs.moves import AHEAD, Due, Move, Moves, State, Stream
 from accordant.conformance.logs.network import Packet, atoms
 from accordant.conformance.logs.system import System
+from accordant.conformance.logs.unsynced import Changes, Unsynced, rolled_back
 from accordant.conformance.logs.values import Anonymous
+from accordant.conformance.logs.variables import assignment, candidates
 from accordant.finite.integers import OTHER
 from accordant.model.sorts import OrderedSort
 from accordant.model.term import Var
@@ -43,6 +45,10 @@ _NEAR = 32
 _OTHER_NODE = 2
 """The extra cost of revising a choice that was made for another node's line."""
 
+_LOST = 3
+
+_ASSUMPTION = Event("assumption")
+
 
 @dataclass(slots=True)
 class _Episode:
@@ -56,28 +62,62 @@ class _Episode:
     offset: float = 0
 
 
-class Search:
-    """One search. `furthest` are states that explain the most lines, and `work` counts attempts."""
+@dataclass(slots=True)
+class _Step:
+    """What a move does. It explains `line`, and the variables in `known` cease to be unknown."""
 
-    def __init__(self, system: System, alone: NodeId | None = None) -> None:
+    move: Move
+    line: Line | None
+    dues: tuple[Due, ...] = ()
+    change: Changes = field(default_factory=dict)
+    sent: Sequence[Packet] = ()
+    arguments: Mapping[Var, Any] = field(default_factory=dict)
+    known: frozenset[tuple[NodeId, str]] = frozenset()
+    returned: Sequence[Packet] = ()
+    note: tuple[str, str] | None = None
+
+
+class Search:
+    """One search. `furthest` are states that explain the most lines, and `work` counts attempts.
+
+    `reach` is the most lines of each node that any state explains. `mismatch` is a line whose
+    variables are not those after a change in a state. See `Moves` for the arguments.
+    """
+
+    def __init__(
+        self,
+        system: System,
+        alone: NodeId | None = None,
+        trusted: tuple[NodeId, int] | None = None,
+    ) -> None:
         self.system = system
-        self.moves = Moves(system, alone)
-        nodes = len(system.members.roles)
-        self.root = self._at = State(None, None, (0,) * nodes, ((),) * nodes)
-        self.furthest = [self.root]
+        self.moves = Moves(system, alone, trusted)
         self.work = 0
         self.stalled = 0  # the work since `furthest` last got further
-        self._ranks = {id(x): rank for own in system.lines.values() for rank, x in enumerate(own)}
-        self._seen: set[Hashable] = {(0, self.root.cursors, self.root.dues)}
-        self._numbers: dict[Hashable, int] = {}
-        self._anonymous: set[Hashable] = set()
+        self.reach = dict.fromkeys(system.members.roles, 0)
+        self.mismatch: tuple[Line, State, Changes] | None = None
         self._random = Random(0)
         self._serial = count()
+        roles = system.members.roles
+        unknown = frozenset(
+            (n, name) for n in system.running for name in system.variables[roles[n]]
+        )
+        self._at = State(None, None, (0,) * len(roles), ((),) * len(roles), unknown=unknown)
+        self.start_at(self._at)
+
+    def start_at(self, root: State) -> None:
+        """Forget all states, and search only for executions that continue this one."""
+        self.goto(root)
+        root.parent = None
+        self.root, self.furthest = root, [root]
+        self._seen: set[Hashable] = {(root.key, root.cursors, root.dues)}
+        self._numbers: dict[Hashable, int] = {}
+        self._anonymous: set[Hashable] = set()
         self._episodes: dict[int, list[_Episode]] = defaultdict(list)  # by level
         self._active: list[tuple[float, int, int, _Episode]] = []
-        self._waiting = -1  # the episodes up to this level are not active
+        self._waiting = root.level - 1  # the episodes up to this level are not active
         self._paid: dict[int, float] = {}  # what the first explanation of each line cost
-        self._begin(self.root, 0)
+        self._begin(root, 0)
 
     @property
     def level(self) -> int:
@@ -92,7 +132,7 @@ class Search:
     @property
     def exhausted(self) -> bool:
         """Whether there is no move left to try."""
-        return not self._active and self._waiting < 0
+        return not self._active and self._waiting < self.root.level
 
     def run(self, attempts: int) -> None:
         """Continue until all lines are explained, no move is left, or `attempts` are made."""
@@ -100,7 +140,9 @@ class Search:
         while not self.exhausted and self.work < end and self.level < total:
             top, order = self.level, self.moves.order
             offset = 1.5 * log2(1 + top - self._waiting)
-            if self._waiting >= 0 and (not self._active or offset <= self._active[0][0]):
+            if self._waiting >= self.root.level and (
+                not self._active or offset <= self._active[0][0]
+            ):
                 offset += _OTHER_NODE * (order[self._waiting].node != order[top].node)
                 episodes = self._episodes[self._waiting]
                 episodes[:] = [episode for episode in episodes if episode.queue]
@@ -144,7 +186,8 @@ class Search:
 
     def _begin(self, state: State, offset: float) -> None:
         if state.level < len(self.moves.order):
-            episode = _Episode(state.level, [(0, 0, 0, state, None, None)], offset)
+            cost = _surcharge(state)
+            episode = _Episode(state.level, [(cost, 0, cost, state, None, None)], offset)
             self._episodes[state.level].append(episode)
             if state.level > self._waiting:
                 self._activate(episode)
@@ -169,6 +212,7 @@ class Search:
                     own = (
                         AHEAD + log2(child.done - child.level) if child.done > state.done else cost
                     )
+                    own += _surcharge(child)
                     entry = (own, next(self._serial), own, child, None, None)
                     heapq.heappush(queue, entry)
                 if reached:
@@ -195,6 +239,8 @@ class Search:
                     network.unsend(packet)
                 if here.move.packet is not None:
                     network.undeliver(here.move.packet)
+                for packet in here.returned:
+                    network.deliver(packet)
                 here = here.parent
             else:
                 assert there.parent is not None
@@ -203,6 +249,8 @@ class Search:
         for state in reversed(redo):
             assert state.move is not None
             live.move(state.change)
+            for packet in state.returned:
+                network.undeliver(packet)
             if state.move.packet is not None:
                 network.deliver(state.move.packet)
             for packet in state.sent:
@@ -231,57 +279,154 @@ class Search:
         dues: list[Due] = []
         for (event, fields), receivers in () if self.moves.silent(state, node) else groups.items():
             required = any(system.logged(node, event, receiver) for receiver in receivers)
+            shown = required or system.logged(node, event) or event in system.logged.optional[node]
             if event.kind == "output":
-                dues += [Due(event, fields, (), 1, True)] * len(receivers) * required
-            elif required or system.logged(node, event):
+                dues += [Due(event, fields, (), 1, required)] * len(receivers) * shown
+            elif shown:
                 dues.append(Due(event, fields, tuple(receivers), len(receivers), required))
         return sent, tuple(dues)
 
     def _children(self, state: State, move: Move) -> Iterator[State]:
         """Yield the new states that a move leads to."""
-        system, moves, handler = self.system, self.moves, move.handler
-        if handler is None:
-            dues: tuple[Due, ...] = ()
-            if move.due is not None and move.line is not None:
-                dues = _shown(state.dues[moves.index[move.node]], move.due, move.line)
-            if moves.can_ignore(state, move):
-                yield from self._child(state, move, move.line is not None, dues, {}, [], {})
+        system, moves, handler, node = self.system, self.moves, move.handler, move.node
+        tested = [handler] if handler else [one for one, _ in move.ignorers]
+        if name := state.lacks(node, (name for one in tested for name in one.tests)):
+            yield from self._guess(state, node, name)
             return
-        now, line = system.state.structure, moves.next_line(state, move.node)
+        line = moves.next_line(state, node)
+        if handler is None:
+            step = _Step(move, move.line)
+            if move.due is not None and move.line is not None:
+                step.dues = _shown(state.dues[moves.index[node]], move.due, move.line)
+            elif move.line is not None and not move.line.acts:
+                step.dues = state.dues[moves.index[node]]
+            elif move.line is not None and move.event.kind == "crash" and node in state.unsynced:
+                self._roll_back(state, step)
+            if moves.can_ignore(state, move):
+                yield from self._taken(state, step)
+            return
+        now = system.state.structure
         for arguments in list(system.machine.enabled(handler.action, now, move.known)):
-            sent, dues = self.effects(state, move.node, handler, arguments)
-            ways = [(move.line is not None, dues)]
+            if name := state.lacks(node, handler.needs):
+                yield from self._guess(state, node, name)
+                return
+            sent, dues = self.effects(state, node, handler, arguments)
+            ways = [(move.line, dues)]
             if move.line is None:  # the step shows in the next line, or in none
                 fitting = [i for i, due in enumerate(dues) if line is not None and due.fits(line)]
-                ways = [(True, _shown(dues, index, line)) for index in fitting if line is not None]
-                ways += [] if any(due.required for due in dues) else [(False, ())]
+                ways = [(line, _shown(dues, index, line)) for index in fitting if line is not None]
+                ways += [(line, dues)] if dues and line is not None and not line.acts else []
+                ways += [] if any(due.required for due in dues) else [(None, ())]
             if ways:
                 change = system.machine.changes(handler.action, now, arguments)
-                for explains, left in ways:
-                    yield from self._child(state, move, explains, left, change, sent, arguments)
+                own = {(node, name) for name in handler.overwrites} & state.unknown
+                for shown, left in ways:
+                    step = _Step(move, shown, left, change, sent, arguments, frozenset(own))
+                    yield from self._taken(state, step)
+
+    def _guess(self, state: State, node: NodeId, name: str) -> Iterator[State]:
+        """Yield a state for each value that an unknown variable may have had before the log."""
+        system = self.system
+        stored = system.variables[system.members.roles[node]][name].stored
+        values, complete = candidates(system.values, stored, self.moves.context(state, node, 1))
+        if not complete:
+            reason = f"only some values of `{name}` at the start of the log were tried"
+            self.moves.bounds[f"{reason}; state it in the first line of {node}"] = None
+        for rows in values:
+            change = assignment(system.state.structure, node, rows)
+            yield from self._assume(state, node, name, change)
+
+    def _assume(self, state: State, node: NodeId, name: str, change: Changes) -> Iterator[State]:
+        step = _Step(Move(node, _ASSUMPTION), None, state.dues[self.moves.index[node]], change)
+        step.known, step.note = frozenset([(node, name)]), ("assumed", name)
+        return self._child(state, step, None)
+
+    def _roll_back(self, state: State, step: _Step) -> None:
+        """Make a crash undo the node's unsynced steps first."""
+        system, node = self.system, step.move.node
+        lost = state.unsynced[node]
+        crashes = system.handlers[system.members.roles[node]].get(step.move.event, [])
+        step.change = rolled_back(system.machine, system.state, lost, crashes, node)
+        step.returned = [one.packet for one in lost if one.packet is not None]
+        known = {(node, name) for handler in crashes for name in handler.overwrites}
+        unknown = state.unknown.union(*(one.known for one in lost)) - known
+        step.known = state.unknown ^ unknown
+        lines = system.lines[node]
+        first, last = lines[lost[0].rank].source, lines[state.cursors[self.moves.index[node]] - 1]
+        end = str(last.source.line if last.source.file == first.file else last.source)
+        step.note = "lost", f"{node}: {first}" + (f" to {end}" if last.source != first else "")
+
+    def _taken(self, state: State, step: _Step) -> Iterator[State]:
+        """Yield the state after a step if its line is true of it, also as one that will be lost."""
+        system, node, line = self.system, step.move.node, step.line
+        if line is not None and line.variables:
+            if name := state.lacks(
+                node, (n for n in line.variables if (node, n) not in step.known)
+            ):
+                yield from self._assume(
+                    state, node, name, self.moves.differences(line).get(name, {})
+                )
+                return
+            undo = system.state.inverse(step.change)
+            system.state.move(step.change)
+            differences = self.moves.differences(line)
+            system.state.move(undo)
+            if differences:
+                if line is self.line and (self.mismatch is None or self.mismatch[0] is not line):
+                    self.mismatch = line, state, step.change
+                return
+        if node in state.unsynced and step.note is None:
+            yield from self._child(state, step, state.unsynced[node])
+            return
+        yield from self._child(state, step, None)
+        if step.note is None and self._losable(state, step):
+            yield from self._child(state, step, ())
+
+    def _losable(self, state: State, step: _Step) -> bool:
+        """Whether the steps that a crash undoes can begin with this one.
+
+        Unless it writes a durable variable or changes a link that counts messages, it can as well
+        count as synced: the crash then leaves the same variables, and more messages in flight.
+        """
+        system, move = self.system, step.move
+        if self.moves.next_line(state, move.node) not in system.losable:
+            return False
+        packets = [*step.sent, *([move.packet] if move.packet else [])]
+        writes = (s for s, one in step.change.items() if one.put or one.gained or one.lost)
+        return move.event.kind not in ("start", "crash") and (
+            not system.durable.isdisjoint(writes)
+            or any(system.network.order(packet.name) for packet in packets)
+        )
 
     def _child(
-        self,
-        state: State,
-        move: Move,
-        explains: bool,
-        dues: tuple[Due, ...],
-        change: Any,
-        sent: list[Packet],
-        arguments: Mapping[Var, Any],
+        self, state: State, step: _Step, unsynced: tuple[Unsynced, ...] | None
     ) -> Iterator[State]:
-        system, index = self.system, self.moves.index[move.node]
-        following = self.moves.next_line(state, move.node, explains)
+        """Yield the state after a step if it is new. The step is lost if it follows `unsynced`."""
+        system, move, explains, dues = self.system, step.move, step.line is not None, step.dues
+        node, index = move.node, self.moves.index[move.node]
+        following = self.moves.next_event(state, node, explains)
         if following is None or following.event.kind == "crash":
             dues = ()  # the node stopped before it wrote them
         elif not any(due.required or due.fits(following) for due in dues):
             dues = ()
-        undo = system.state.inverse(change)
-        facts = list(self._facts(move, change, undo, sent))
+        undo, pending = system.state.inverse(step.change), state.unsynced
+        sent = [p for p in move.granted if system.keeps(p, move.event)]
+        sent += step.sent if unsynced is None else ()
+        facts = [*self._facts(step, undo), *step.known]
+        if unsynced is not None:
+            # What a crash would restore is part of the state.
+            marks = [("unsynced", fact) for fact in facts] + [("unsynced", node)] * (not unsynced)
+            marks += [("unsynced", f) for f in self._traffic(move.packet, (), ())]
+            own = Unsynced(state.cursors[index], undo, move.packet, step.known, marks)
+            pending, facts = {**pending, node: (*unsynced, own)}, facts + marks
+        elif step.note is not None and step.note[0] == "lost":
+            facts += [mark for one in pending[node] for mark in one.marks]
+            pending = {other: steps for other, steps in pending.items() if other != node}
         key, anonymous = state.key, state.anonymous
-        for fact in facts:
+        for fact in (*facts, *self._traffic(move.packet, sent, step.returned)):
             if (number := self._numbers.get(fact)) is None:
-                number = self._numbers[fact] = self._random.getrandbits(128)
+                ignored = type(fact) is Packet and system.unreceived(fact)
+                number = self._numbers[fact] = 0 if ignored else self._random.getrandbits(128)
                 if system.values.anonymous and any(type(a) is Anonymous for a in atoms(fact)):
                     self._anonymous.add(fact)
             key ^= number
@@ -296,16 +441,17 @@ class Search:
         if (key, cursors, all_dues) in self._seen:
             return
         self._seen.add((key, cursors, all_dues))
+        self.reach[node] = max(self.reach[node], cursors[index])
         level, order = state.level, self.moves.order
-        while level < len(order):
-            if self._ranks[id(order[level])] >= cursors[self.moves.index[order[level].node]]:
-                break
+        while (
+            level < len(order) and order[level].rank < cursors[self.moves.index[order[level].node]]
+        ):
             level += 1
         picked = state.picked
         for variable in move.handler.action.fresh if move.handler else ():
             if isinstance(system.sorts[variable.sort], OrderedSort):
                 # This also extends the carrier of a counter, so that the next step can count on.
-                value: Any = system.abstraction.element(variable.sort, arguments[variable])
+                value: Any = system.abstraction.element(variable.sort, step.arguments[variable])
                 picked = {**picked, variable.sort: max(value, picked.get(variable.sort, value))}
         child = State(
             state,
@@ -318,9 +464,14 @@ class Search:
             key,
             anonymous,
             picked,
-            change,
+            step.change,
             undo,
             sent,
+            pending,
+            state.unknown ^ step.known if step.known else state.unknown,
+            step.arguments,
+            step.returned,
+            step.note,
         )
         if level > self.level:
             self.furthest, self.stalled = [child], 0
@@ -328,9 +479,9 @@ class Search:
             self.furthest.append(child)
         yield child
 
-    def _facts(self, move: Move, change: Any, undo: Any, sent: list[Packet]) -> Iterator[Hashable]:
-        """Yield the facts that a step adds or removes."""
-        for symbol, one in change.items():
+    def _facts(self, step: _Step, undo: Changes) -> Iterator[Hashable]:
+        """Yield the facts about variables that a step adds or removes."""
+        for symbol, one in step.change.items():
             for row in (*one.gained, *one.lost):
                 yield symbol.name, row
             for row, value in one.put.items():
@@ -338,15 +489,30 @@ class Search:
                 yield symbol.name, row, undo[symbol].put[row]
                 if OTHER in row:  # a new default hides which other rows differ: never merge it
                     yield next(self._serial)
-        network = self.system.network
-        if move.packet is not None:
-            yield from network.deliver(move.packet)
+
+    def _traffic(
+        self, taken: Packet | None, sent: Sequence[Packet], returned: Sequence[Packet]
+    ) -> list[Hashable]:
+        """Return the facts about the network that a step adds or removes."""
+        network, facts = self.system.network, list[Hashable]()
+        for packet in returned:
+            network.undeliver(packet)
+        for packet in returned:
+            facts += network.deliver(packet)
+        if taken is not None:
+            facts += network.deliver(taken)
         for packet in sent:
-            yield from network.send(packet)
+            facts += network.send(packet)
         for packet in reversed(sent):
             network.unsend(packet)
-        if move.packet is not None:
-            network.undeliver(move.packet)
+        if taken is not None:
+            network.undeliver(taken)
+        return facts
+
+
+def _surcharge(state: State) -> float:
+    """Return the cost of supposing that the last step is the first one that a crash will undo."""
+    return _LOST if state.parent and len(state.unsynced) > len(state.parent.unsynced) else 0
 
 
 def _shown(dues: tuple[Due, ...], index: int, line: Line) -> tuple[Due, ...]:
@@ -358,13 +524,8 @@ def _shown(dues: tuple[Due, ...], index: int, line: Line) -> tuple[Due, ...]:
     return (*dues[:index], *([left] if left.copies else []), *dues[index + 1 :])
 
 
-def path(state: State) -> Iterable[Move]:
-    """Yield the moves that lead to a state, the last one first."""
+def path(state: State) -> Iterator[tuple[State, Move]]:
+    """Yield the states of an execution with the moves that lead to them, the last one first."""
     while state.parent is not None and state.move is not None:
-        yield state.move
+        yield state, state.move
         state = state.parent
-
-
-def hidden_steps(state: State) -> Counter[str]:
-    """Count the steps of an execution whose trigger has no line."""
-    return Counter(str(move.event) for move in path(state) if move.line is None)

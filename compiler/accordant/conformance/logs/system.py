@@ -4,22 +4,41 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import islice
 from typing import Any
 
 from accordant_runtime.contract import Module, NodeId, Role
 from accordant_runtime.types import Types
 
-from accordant.conformance.abstraction import Abstraction, Foreign
+from accordant.conformance.abstraction import Abstraction, Foreign, Rows
 from accordant.conformance.logs.events import MISSING, Event, Line, Vocabulary
 from accordant.conformance.logs.files import LogError
 from accordant.conformance.logs.handlers import Handler, event_of, local_model
-from accordant.conformance.logs.network import Network
+from accordant.conformance.logs.network import Network, Packet
 from accordant.conformance.logs.nodes import Logged, Members
-from accordant.conformance.logs.order import causal_order
+from accordant.conformance.logs.order import Receives, causal_order
 from accordant.conformance.logs.values import Values, successors
+from accordant.conformance.logs.variables import declared
+from accordant.finite.stepping import Change
 from accordant.finite.successors import Machine
+from accordant.model.layout import symbols_in
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Crashed, Model
+
+
+@dataclass(frozen=True)
+class Freedoms:
+    """How the user says that a log differs from a complete record of a run.
+
+    The lines of `unsynced` events may belong to steps that a crash then undoes. If `mid_run` is not
+    zero, the log begins in an unknown state, and so many events of each node may receive messages
+    from before it.
+    """
+
+    logged: Logged
+    unsynced: frozenset[Event] = frozenset()
+    mid_run: int = 0
 
 
 class System:
@@ -27,6 +46,7 @@ class System:
 
     `order` has the lines that an execution can reach, and `lines` has them by node. `blocked` is a
     receive that none can reach; see `causal_order`. `cut` nodes may continue after their last line.
+    `running` nodes started before the log.
     """
 
     def __init__(
@@ -39,11 +59,11 @@ class System:
         code: Mapping[NodeId, Role],
         lines: Mapping[NodeId, Sequence[Line]],
         ordered: Collection[Any],
-        logged: Logged,
+        freedoms: Freedoms,
         cut: Collection[NodeId],
         never_crashes: Collection[str],
     ) -> None:
-        self.never_crashes = never_crashes
+        self.never_crashes, self.freedoms, logged = never_crashes, freedoms, freedoms.logged
         self.vocabulary, self.members, self.logged, self.cut = vocabulary, members, logged, cut
         self.model = local = local_model(model)
         self.machine = Machine(local)
@@ -65,15 +85,91 @@ class System:
         self.stops = {a.role for a in model.actions if a.trigger == Crashed(stops=True)}
         self.phases = {s.holder: s for s in local.symbols if s.kind == "phase"}
         self._add_ordered(module, ordered)
-        for own in lines.values():
-            for line in own:
+        self.variables = declared(local)
+        durable = (
+            v for own in self.variables.values() for v in own.values() if v.kind == "durable"
+        )
+        self.durable = {symbol for variable in durable for symbol in symbols_in(variable.stored)}
+        self.running = [n for n in lines if freedoms.mid_run and not _starts(lines[n])]
+        self._early: set[Line] = set()
+        self.leftover: set[Line] = set()
+        self.losable: set[Line] = set()
+        for node, own in lines.items():
+            for rank, line in enumerate(own):
+                line.rank = rank
                 self._convert(line)
-        self.order, self.blocked = causal_order(vocabulary, members, lines, logged, cut)
+            events = (line for line in own if line.acts)
+            self._early.update(first := list(islice(events, freedoms.mid_run)))
+            if node in self.running:
+                self._join(node, first)
+            if freedoms.unsynced:
+                self._find_losable(own)
+        self.order, self.blocked = causal_order(vocabulary, members, lines, logged, cut, self.early)
         self.lines: dict[NodeId, list[Line]] = {node: [] for node in members.roles}
         for position, line in enumerate(self.order):
             line.position = position
             self.lines[line.node].append(line)
-        self.values = Values(local, self.abstraction, self.order)
+        self.values = Values(local, self.abstraction, self.order, lambda x: self.stated(x).values())
+        self._receives: dict[tuple[NodeId, str], Receives] = {}
+
+    def _join(self, node: NodeId, first: Sequence[Line]) -> None:
+        """Let a node be up, and find the `leftover` lines: effects of one step before the log."""
+        role, seen = self.members.roles[node], set[Any]()
+        if (symbol := self.phases.get(role)) is not None:
+            self.state.move({symbol: Change(put={(node,): "Up"})})
+        handlers = [handler for own in self.handlers[role].values() for handler in own]
+        for line in first:
+            handlers = [h for h in handlers if (line.event.kind, line.event.name) in h.emits]
+            if not handlers or (line.event, line.peer) in seen:
+                break
+            seen.add((line.event, line.peer))
+            self.leftover.add(line)
+
+    def _find_losable(self, lines: Sequence[Line]) -> None:
+        """Find the lines from which all lines up to a crash are of unsynced events."""
+        losable = False
+        for line in reversed(lines):
+            if line.event.kind == "crash":
+                losable = True
+            elif losable := losable and (not line.acts or line.event in self.freedoms.unsynced):
+                self.losable.add(line)
+
+    def early(self, line: Line) -> bool:
+        """Whether a line may receive a message that was sent before the log."""
+        if line not in self._early or line.event.kind != "receive":
+            return False
+        return any(n in self.running and line.peer in (None, n) for n in self.senders(line.event))
+
+    def window(self, node: NodeId) -> int:
+        """Return the number of a node's lines in which messages from before the log may arrive."""
+        return 1 + max((line.rank for line in self._early if line.node == node), default=-1)
+
+    def keeps(self, packet: Packet, event: Event) -> bool:
+        """Whether a message from before the log is in flight after the line with this event."""
+        duplicates = self.network.order(packet.name) is None
+        return MISSING not in packet.fields and (duplicates or event.kind == "send")
+
+    def stated(self, line: Line) -> dict[str, Rows]:
+        """Return the rows of each variable that a line states. Raises `LogError`."""
+        found, layouts = {}, self.variables[self.members.roles[line.node]]
+        for name, value in (line.variables or {}).items():
+            try:
+                found[name] = self.abstraction.rows_at(layouts[name].stored, value, (line.node,))
+            except Foreign as error:
+                raise LogError(f"{line.source}: the variable `{name}`: {error}") from None
+        return found
+
+    def unreceived(self, packet: Packet) -> bool:
+        """Whether no execution delivers a message, and it does not matter that it is in flight."""
+        node, name = packet.receiver, packet.name
+        event = self.vocabulary.event("", "receive", name)
+        if self.network.order(name) or node in self.cut:
+            return False
+        if not self.logged(node, event, packet.sender):
+            return False
+        if (node, name) not in self._receives:
+            self._receives[node, name] = Receives(x for x in self.lines[node] if x.event is event)
+        return (packet.sender, node, *packet.fields) not in self._receives[node, name]
 
     def _add_ordered(self, module: Module, values: Collection[Any]) -> None:
         """Put the ordered values into their carriers in ascending order, which is cheapest."""
@@ -94,7 +190,7 @@ class System:
 
     def _convert(self, line: Line) -> None:
         columns, fields = self.abstraction.columns, list[Any]()
-        for layout, value in zip(line.event.layouts, line.fields, strict=True):
+        for layout, value in zip(line.event.layouts, line.values, strict=True):
             try:
                 if value is MISSING:
                     fields.append(value)
@@ -107,6 +203,7 @@ class System:
             except Foreign as error:
                 raise LogError(f"{line.source}: the field `{layout.name}`: {error}") from None
         line.fields = tuple(fields)
+        self.stated(line)  # puts the values into their carriers
 
     def phase(self, node: NodeId) -> object:
         """Return `Up`, `Down` or `Fresh`."""
@@ -122,3 +219,7 @@ class System:
     def senders(self, event: Event) -> list[NodeId]:
         """Return the nodes that can send the message of a receive event."""
         return [node for role, nodes in self.nodes.items() if role in event.peers for node in nodes]
+
+
+def _starts(lines: Sequence[Line]) -> bool:
+    return next((line.event.kind for line in lines if line.acts), None) == "start"

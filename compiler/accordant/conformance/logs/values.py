@@ -11,14 +11,15 @@ from __future__ import annotations
 import heapq
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, count, islice
 from math import log2
 from typing import Any, NamedTuple
 
-from accordant.conformance.abstraction import Abstraction, Unnamed
+from accordant.conformance.abstraction import Abstraction, Rows, Unnamed
 from accordant.conformance.logs.events import MISSING, Line
+from accordant.finite.integers import OTHER
 from accordant.finite.structure import Row
 from accordant.model.layout import Flat, Leaf, Product, leaves
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, OrderedSort, SetSort
@@ -51,9 +52,15 @@ class Context(NamedTuple):
 
 
 class Values:
-    """The candidates for one log, whose `lines` are in causal order."""
+    """The candidates for one log, whose `lines` are in causal order and have `stated` variables."""
 
-    def __init__(self, model: Model, abstraction: Abstraction, lines: Sequence[Line]) -> None:
+    def __init__(
+        self,
+        model: Model,
+        abstraction: Abstraction,
+        lines: Sequence[Line],
+        stated: Callable[[Line], Iterable[Rows]],
+    ) -> None:
         self.anonymous = False  # whether any anonymous value was a candidate so far
         self._abstraction = abstraction
         self._sorts = {declaration.sort: declaration for declaration in model.sorts}
@@ -66,6 +73,10 @@ class Values:
                     rows = value if layout.optional else [(value,) if layout.member else value]
                     for row in rows:
                         self._note(line, leaves(layout.shape), row)
+            for symbol, table in (pair for rows in stated(line) for pair in rows.items()):
+                for row, value in table.items():
+                    if OTHER not in row:
+                        self._note(line, (*symbol.arguments[1:], symbol.result), (*row[1:], value))
         carriers = abstraction.state.structure.carriers
         self._named = {
             one.sort: [value for value in carriers[one.sort] if not isinstance(value, Unnamed)]
@@ -95,6 +106,11 @@ class Values:
     def sampled(self, shape: Flat) -> list[Sort]:
         """Return the sorts in a shape whose candidates are not all values that can matter."""
         return [s for s in leaves(shape) if s != BOOL and self._sorts[s].truncated]
+
+    def finite(self, shape: Flat) -> bool:
+        """Whether the candidates for a shape are all of its values."""
+        opaque = any(isinstance(self._sorts.get(sort), OpaqueSort) for sort in leaves(shape))
+        return not opaque and not self.sampled(shape)
 
     def rows(self, shape: Flat, context: Context) -> Iterator[Row]:
         """Yield the candidates for a value, as columns."""

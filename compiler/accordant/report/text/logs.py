@@ -28,6 +28,7 @@ def log_lines(verdict: LogCheck) -> Iterator[str]:
         yield from _rows("line", [line.text.strip()])
         yield from _rows("event", [f"{line.node}: {line.event}"])
         yield from _rows("because", verdict.bounds or [verdict.detail or ""])
+        yield from _rows("guard", [f"{one.remark} ({one.place})" for one in verdict.guards or ()])
         yield from _rows("allowed", verdict.allowed)
         yield from _rows("before", _assignments(verdict.before))
         yield from _rows("state", _assignments(verdict.variables))
@@ -36,6 +37,13 @@ def log_lines(verdict: LogCheck) -> Iterator[str]:
         )
         gap = "" if verdict.first else "; the search could not decide all lines before this one"
         yield from _rows("explained", [f"{verdict.steps:,} of {count}{gap}"])
+    yield from _rows("lost", _some(verdict.lost))
+    if verdict.mid_run:
+        first = plural(verdict.mid_run, "event")
+        scope = f"older messages arrive only in the first {first} of each node, and with a line"
+        yield from _rows(
+            "assumed", [f"the log begins in mid-run; {scope}", *_some(verdict.assumed)]
+        )
     yield from _rows("nodes", [f"{role}: {', '.join(ids)}" for role, ids in verdict.nodes.items()])
     hidden = [f"{role}: {', '.join(events)}" for role, events in verdict.hidden.items() if events]
     fields = [f"fields: {', '.join(verdict.absent_fields)}"] if verdict.absent_fields else []
@@ -51,6 +59,11 @@ def log_lines(verdict: LogCheck) -> Iterator[str]:
 def left_out_rows(left_out: Mapping[str, str]) -> Iterator[str]:
     """Yield a line for each file that was not read."""
     return _rows("left out", [f"{file}: {why}" for file, why in left_out.items()])
+
+
+def _some(texts: list[str] | None, most: int = 12) -> list[str]:
+    texts = texts or []
+    return texts if len(texts) <= most else [*texts[:most], f"and {len(texts) - most:,} more"]
 
 
 def _assignments(variables: Mapping[str, str] | None) -> list[str]:
