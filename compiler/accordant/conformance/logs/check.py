@@ -19,11 +19,14 @@ from accordant.conformance.logs.events import MISSING, Line, Vocabulary
 from accordant.conformance.logs.files import LogError, Reader, Source
 from accordant.conformance.logs.nodes import Decoder, Logged, Members, by_node, find_members
 from accordant.conformance.logs.search import Search, path
-from accordant.conformance.logs.system import Freedoms, System
+from accordant.conformance.logs.system import Freedoms, Steps, System
 from accordant.model.system import Model
 
 ATTEMPTS: Final = 100_000
 """The default number of steps that are tried for one line."""
+
+_ADVICE: Final = 600
+"""The steps that are tried for one line, to see whether an option would help."""
 
 _EARLY: Final = 10
 """A line among so many first ones of its node suggests that the start of the log is missing."""
@@ -108,6 +111,8 @@ def check_log(
     cut = {n for n, x in own.items() if x and x[-1].source.file in reader.cut}
     cut = {node for node in cut if len(writers[own[node][-1].source.file]) == 1}
 
+    steps = Steps(model, module, vocabulary)
+
     def build(options: LogOptions, members: Members = members) -> System:
         every = {node: own.get(node, []) for node in members.roles}
         stated, optional, unsynced = (
@@ -117,9 +122,7 @@ def check_log(
         logged = Logged(vocabulary, members, every, stated, optional)
         cluster, code = options.build(members)
         return System(
-            model,
-            module,
-            vocabulary,
+            steps,
             members,
             cluster,
             code,
@@ -136,12 +139,13 @@ def check_log(
         with suppress(AccordantError):  # more nodes may need constants, or violate an assumption
             nodes = find_members(module, lines, decoder.nodes, other.nodes)
             if found is not None and passes(
-                again := Search(build(other, nodes)), found.line, limits
+                again := Search(build(other, nodes)), found.line, short
             ):
                 return again
         return None
 
     limits = Limits(options.attempts, options.goes_on)
+    short = Limits(min(_ADVICE, options.attempts), options.goes_on)
     decision = decide(lambda: build(options), limits)
     search, found, bounds = decision.search, decision.found, decision.bounds
     system = search.system

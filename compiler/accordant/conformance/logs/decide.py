@@ -26,7 +26,7 @@ _PER_LINE: Final = 30
 """Further attempts for each line before it: a rejection must rule out their other explanations."""
 
 _STALLED: Final = 2_000
-"""After so many attempts for one line, its node is checked alone, and side searches give up."""
+"""After so many attempts for one line, its node is checked alone."""
 
 _BATCH: Final = 500
 
@@ -115,11 +115,8 @@ def decide(build: Callable[[], System], limits: Limits) -> Decision:
         found, bounds = _unexplained(search), ["out of time"]
     else:
         found, bounds = _to_the_end(search, limits)
-    system = search.system
-    if system.blocked is not None and (found is None or bounds):
-        receive, later = system.blocked
-        why = never_sent(system, receive, later)
-        found, bounds = Unexplained(receive, _event(system, receive), why, found is None), []
+    if (found is None or bounds) and (blocked := _blocked(search.system)) is not None:
+        found, bounds = replace(blocked, first=found is None), []
     trail.add(search, search.furthest[0])
     return Decision(search, trail, work + search.work, found, bounds)
 
@@ -170,7 +167,7 @@ def _to_the_end(search: Search, limits: Limits) -> tuple[Unexplained | None, lis
         return None, []
     found = _unexplained(search)
     if not bounds:
-        return next(_causes(search, line, limits), found), []
+        return _cause(search, line, limits) or found, []
     for node in (line.node, *system.lines):
         if (alone := refute(node)) is not None:
             return found if alone.line is line else replace(alone, first=False), []
@@ -206,41 +203,48 @@ def _alone(
         search.goto(search.root)
 
 
-def _causes(search: Search, line: Line, limits: Limits) -> Iterator[Unexplained]:
-    """Yield lines of other nodes whose steps would send what a rejected line is waiting for.
+def _cause(search: Search, line: Line, limits: Limits) -> Unexplained | None:
+    """Return a line of another node that keeps a rejected line from getting its messages.
 
-    Such a line is to blame if it is still not explained when the others may receive anything from
-    its node, so that they cannot be what holds it up.
+    A second search grants the rejected line and all later ones their messages. A line at which a
+    node was stuck, and is stuck again, does not just wait for the rejected one.
     """
     system, state = search.system, search.furthest[0]
-    awaited = {e.name for e, _ in search.moves.hidden(state, line.node) if e.kind == "receive"}
-    awaited |= {line.event.name} if line.event.kind == "receive" else set()
-    for node, lines in system.lines.items():
-        if node == line.node or search.reach[node] == len(lines):
-            continue
-        stuck = lines[search.reach[node]]
-        every = (h for own in system.handlers[system.members.roles[node]].values() for h in own)
-        shown = (h for h in every if (stuck.event.kind, stuck.event.name) in h.emits)
-        if not any(("send", name) in handler.emits for handler in shown for name in awaited):
-            continue
-        search.goto(search.root)
-        again = Search(system, trusted=(node, line.position))
-        cause = None
-        if not passes(again, stuck, limits, forgets=False) and again.line is stuck:
-            cause = _unexplained(again)
-        again.goto(again.root)
-        if cause is not None:
-            reason = f"{cause.explanation.reason}; {line.source} depends on it"
-            yield replace(cause, explanation=cause.explanation._replace(reason=reason), first=False)
+    triggers = (line.event, *(event for event, _ in search.moves.hidden(state, line.node)))
+    others = (
+        lines[search.reach[node] :] for node, lines in system.lines.items() if node != line.node
+    )
+    stuck = [rest[0] for rest in others if rest]
+    if not any(event.kind == "receive" for event in triggers) or not (stuck or system.blocked):
+        return None
+    search.goto(search.root)
+    again, cause = Search(system, trusted=line), None
+    last = system.order[-1] if system.blocked else max([line, *stuck], key=lambda x: x.position)
+    passes(again, last, replace(limits, attempts=min(_STALLED, limits.attempts)), forgets=False)
+    if again.level > line.position:
+        sender = system.blocked and again.line and again.line.node == system.blocked[0].peer
+        cause = _unexplained(again) if sender or again.line in stuck else _blocked(system)
+    again.goto(again.root)
+    if cause is None:
+        return None
+    reason = f"{cause.explanation.reason}; {line.source} is not explained either"
+    return replace(cause, explanation=cause.explanation._replace(reason=reason), first=False)
+
+
+def _blocked(system: System) -> Unexplained | None:
+    if system.blocked is None:
+        return None
+    receive, later = system.blocked
+    return Unexplained(receive, _event(system, receive), never_sent(system, receive, later))
 
 
 def passes(search: Search, line: Line, limits: Limits, forgets: bool = True) -> bool:
-    """Whether a search with a small limit explains all lines up to and including this one."""
+    """Whether a search explains all lines up to and including this one."""
     order = search.system.order
     if line.position >= len(order) or order[line.position] is not line:
         return False
     while search.level <= line.position:
-        stalled = search.stalled >= min(_STALLED, limits.attempts)
+        stalled = search.stalled >= limits.attempts
         if search.exhausted or stalled or not limits.goes_on(search.level, len(order)):
             return False
         if forgets:

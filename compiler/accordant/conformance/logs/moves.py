@@ -12,7 +12,7 @@ better off without, is the only move of its state.
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, islice
 from math import inf
@@ -21,6 +21,7 @@ from typing import Any, NamedTuple, TypeAlias
 
 from accordant_runtime.contract import NodeId
 
+from accordant.conformance.logs.counters import Counters
 from accordant.conformance.logs.events import EFFECTS, MISSING, Event, Line
 from accordant.conformance.logs.handlers import Handler, Input
 from accordant.conformance.logs.network import Packet, Ranked, atoms
@@ -93,7 +94,8 @@ class State:
     """The end of an execution, stored as the difference from its `parent`.
 
     `cursors` count each node's explained lines, `done` is their sum, and `level` is the position of
-    the first unexplained line. `key` identifies the variables and the network; `anonymous` are the
+    the first unexplained line. `key` identifies the variables and the network, and each of `keys`
+    the variables of one node; `anonymous` are the
     facts about them that hold an anonymous value. `picked` has the highest hidden ordered values.
     `unsynced` has the steps that the next crash of a node will undo. The `unknown` variables, each
     with its node, still have the value from before the log, which nothing has depended on.
@@ -106,6 +108,7 @@ class State:
     move: Move | None
     cursors: tuple[int, ...]
     dues: tuple[tuple[Due, ...], ...]
+    keys: tuple[int, ...]
     depth: int = 0
     done: int = 0
     level: int = 0
@@ -139,19 +142,21 @@ def _merged(streams: Sequence[Stream]) -> Stream:
 class Moves:
     """The moves of a system. The system must be in the given state whenever a stream resumes.
 
-    With `alone`, only that node moves, and other nodes may send it anything at any time. `trusted`
-    is a node and a position, from which on the lines of others may receive anything from that node.
+    With `alone`, only that node moves, and other nodes may send it anything at any time. From a
+    `trusted` line on, any line may receive its message, and that line's node any hidden one.
     """
 
     def __init__(
         self,
         system: System,
         alone: NodeId | None = None,
-        trusted: tuple[NodeId, int] | None = None,
+        trusted: Line | None = None,
     ) -> None:
         self.system = system
         self.alone = alone
         self._trusted = trusted
+        self.counters = Counters(system)
+        self.awaited: dict[Hashable, list[tuple[Event, list[NodeId]]]] = {}
         self.bounds: dict[str, None] = {}
         self.index = {node: index for index, node in enumerate(system.members.roles)}
         self.order = system.order if alone is None else system.lines[alone]
@@ -192,6 +197,25 @@ class Moves:
                     found.append((event, peers))
             self._hidden[node, silent] = found
         return self._hidden[node, silent]
+
+    def _useful(self, state: State, node: NodeId) -> list[tuple[Event, list[NodeId]]]:
+        """Return the hidden triggers, with only the senders whose messages may matter now."""
+        system, index, hidden = self.system, self.index[node], self.hidden(state, node)
+        if system.phase(node) != "Up":
+            return hidden
+        if (key := (node, state.keys[index], state.cursors[index])) not in self.awaited:
+            found, line = [], self.next_line(state, node)
+            for event, peers in hidden:
+                own = system.handlers[system.members.roles[node]][event]
+                unknown = any(state.lacks(node, handler.needs) for handler in own)
+                if event.kind == "receive" and not (unknown or system.network.order(event.name)):
+                    useful = self.counters.useful
+                    peers = [
+                        n for n in peers if any(True for h in own for _ in useful(h, node, n, line))
+                    ]
+                found += [(event, peers)] if peers else []
+            self.awaited[key] = found
+        return self.awaited[key]
 
     def _influential(self, node: NodeId) -> list[Event]:
         """Return the node's triggers whose steps can affect a line, directly or through variables.
@@ -285,10 +309,12 @@ class Moves:
     def _relevant(self, state: State, first: NodeId) -> list[NodeId]:
         system, found = self.system, [first]
         for node in found if self.alone is None else ():
-            senders = [n for e, ns in self.hidden(state, node) if e.kind == "receive" for n in ns]
-            line = self.next_line(state, node)
+            line, useful = self.next_line(state, node), list[tuple[Event, list[NodeId]]]()
             if system.phase(node) != "Up" or any(d.required for d in state.dues[self.index[node]]):
-                senders, line = [], None  # no message enables a move of this node
+                line = None  # no message enables a move of this node
+            elif not self._waits(state, node):
+                useful = self._useful(state, node)
+            senders = [n for event, ns in useful if event.kind == "receive" for n in ns]
             if line is not None and line.event.kind == "receive":
                 peers = [n for n in system.senders(line.event) if line.peer in (None, n)]
                 exact = MISSING not in line.fields
@@ -339,7 +365,7 @@ class Moves:
             for sender in inside:
                 packet = Packet(event.name, sender, node, line.fields)
                 old = system.early(line) and sender in system.running
-                if (old or self._trusts(line, sender)) and not system.network.available(packet):
+                if (old or self._trusts(line)) and not system.network.available(packet):
                     granted = move._replace(granted=(packet,))
                     streams.append(
                         self._trigger(state, granted, cost + _GRANTED, line.fields, sender)
@@ -351,10 +377,17 @@ class Moves:
         elif up:
             yield from self._trigger(state, move, cost, line.fields, None)
 
-    def _trusts(self, line: Line | None, sender: NodeId) -> bool:
-        if self._trusted is None or line is None:
-            return False
-        return self._trusted[0] == sender != line.node and line.position >= self._trusted[1]
+    def _trusts(self, line: Line | None) -> bool:
+        return bool(self._trusted and line and line.position >= self._trusted.position)
+
+    def _waits(self, state: State, node: NodeId) -> bool:
+        """Whether a node must show a line before it takes a hidden step.
+
+        Steps before the first line of a running node count as before the log.
+        """
+        index = self.index[node]
+        first = not state.cursors[index] and node in self.system.running and self.system.lines[node]
+        return bool(first) or any(due.required for due in state.dues[index])
 
     def _leftover(self, line: Line) -> tuple[Packet, ...]:
         """Return the messages of a line whose step began before the log."""
@@ -366,28 +399,53 @@ class Moves:
     def hidden_steps(self, state: State, node: NodeId, guided: bool = True) -> list[Stream]:
         """Return the steps whose trigger is hidden; if not `guided`, whatever the next line is."""
         system, line = self.system, self.next_line(state, node)
-        if any(due.required for due in state.dues[self.index[node]]):
+        if self._waits(state, node):
             return []
-        if line is not None and line.rank == 0 and node in system.running:
-            return []  # these steps are before the log
         target, line = self.order[state.level], self.next_event(state, node) or line
         hints = list(islice(atoms((() if line is None else line.fields, target.fields)), 8))
         wanted = None if line is None else (line.event.kind, line.event.name)
         streams = []
-        for event, peers in self.hidden(state, node):
+        for event, peers in self._useful(state, node):
             if system.phase(node) != _PHASES.get(event.kind, "Up"):
                 continue
             handlers = system.handlers[system.members.roles[node]][event]
             cost = 0.3 if any(wanted in h.emits for h in handlers) else _HIDDEN[event.kind]
             move, fields = Move(node, event), (MISSING,) * len(event.layouts)
             outside = [n for n in peers if n is None or self.alone not in (None, n)]
-            streams += [self._trigger(state, move, cost, fields, n, guided) for n in outside]
-            trusted = (n for n in peers if self._trusts(line, n))
-            streams += [self._trigger(state, move, _GRANTED, fields, n) for n in trusted]
+            if event.kind == "receive" and not system.network.order(event.name):
+                streams += [
+                    self._listed(state, move._replace(handler=h), cost, n, guided)
+                    for n in outside
+                    for h in handlers
+                ]
+            else:
+                streams += [self._trigger(state, move, cost, fields, n, guided) for n in outside]
+            if self._trusted is not None and node == self._trusted.node and self._trusts(line):
+                streams += [self._trigger(state, move, _GRANTED, fields, n) for n in peers if n]
             if inside := [n for n in peers if n not in outside]:
                 packets = system.network.inbox(node, event.name, inside, hints)
                 streams.append(self._deliveries(state, move, cost, packets, guided))
         return streams
+
+    def _listed(
+        self, state: State, move: Move, cost: float, sender: NodeId, guided: bool
+    ) -> Stream:
+        """Yield a handler's steps for any message of a sender; without samples if possible."""
+        handler, node = move.handler, move.node
+        assert handler is not None
+        assert handler.sender is not None
+        if handler.sender.sort.name != self.system.members.roles[sender]:
+            return
+        inputs: Iterable[Mapping[Var, Any] | None] = [None]
+        if not state.lacks(node, handler.needs):
+            inputs = self.counters.useful(handler, node, sender, self.next_line(state, node))
+        for known in inputs:
+            given = known or {handler.action.node: node, handler.sender: sender}
+            steps = self._steps(state, move, cost, dict(given), guided)
+            if known is None:
+                yield from steps
+                return
+            yield from ((cost, step) for _, step in steps)
 
     def _deliveries(
         self,

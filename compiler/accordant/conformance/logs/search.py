@@ -88,7 +88,7 @@ class Search:
         self,
         system: System,
         alone: NodeId | None = None,
-        trusted: tuple[NodeId, int] | None = None,
+        trusted: Line | None = None,
     ) -> None:
         self.system = system
         self.moves = Moves(system, alone, trusted)
@@ -99,16 +99,18 @@ class Search:
         self._random = Random(0)
         self._serial = count()
         roles = system.members.roles
+        zeros = (0,) * len(roles)
         unknown = frozenset(
             (n, name) for n in system.running for name in system.variables[roles[n]]
         )
-        self._at = State(None, None, (0,) * len(roles), ((),) * len(roles), unknown=unknown)
+        self._at = State(None, None, zeros, ((),) * len(roles), zeros, unknown=unknown)
         self.start_at(self._at)
 
     def start_at(self, root: State) -> None:
         """Forget all states, and search only for executions that continue this one."""
         self.goto(root)
         root.parent = None
+        self.moves.awaited.clear()
         self.root, self.furthest = root, [root]
         self._seen: set[Hashable] = {(root.key, root.cursors, root.dues)}
         self._numbers: dict[Hashable, int] = {}
@@ -319,6 +321,8 @@ class Search:
                 ways += [] if any(due.required for due in dues) else [(None, ())]
             if ways:
                 change = system.machine.changes(handler.action, now, arguments)
+                if move.line is None and moves.counters.overshoots(line, change):
+                    continue
                 own = {(node, name) for name in handler.overwrites} & state.unknown
                 for shown, left in ways:
                     step = _Step(move, shown, left, change, sent, arguments, frozenset(own))
@@ -413,6 +417,7 @@ class Search:
         sent = [p for p in move.granted if system.keeps(p, move.event)]
         sent += step.sent if unsynced is None else ()
         facts = [*self._facts(step, undo), *step.known]
+        local = len(facts)
         if unsynced is not None:
             # What a crash would restore is part of the state.
             marks = [("unsynced", fact) for fact in facts] + [("unsynced", node)] * (not unsynced)
@@ -422,14 +427,15 @@ class Search:
         elif step.note is not None and step.note[0] == "lost":
             facts += [mark for one in pending[node] for mark in one.marks]
             pending = {other: steps for other, steps in pending.items() if other != node}
-        key, anonymous = state.key, state.anonymous
-        for fact in (*facts, *self._traffic(move.packet, sent, step.returned)):
+        key, own_key, anonymous = state.key, state.keys[index], state.anonymous
+        for at, fact in enumerate((*facts, *self._traffic(move.packet, sent, step.returned))):
             if (number := self._numbers.get(fact)) is None:
                 ignored = type(fact) is Packet and system.unreceived(fact)
                 number = self._numbers[fact] = 0 if ignored else self._random.getrandbits(128)
                 if system.values.anonymous and any(type(a) is Anonymous for a in atoms(fact)):
                     self._anonymous.add(fact)
             key ^= number
+            own_key ^= number if at < local else 0
             if self._anonymous and fact in self._anonymous:
                 anonymous ^= {fact}
         cursors = (
@@ -458,6 +464,7 @@ class Search:
             move,
             cursors,
             all_dues,
+            (*state.keys[:index], own_key, *state.keys[index + 1 :]),
             state.depth + 1,
             state.done + explains,
             level,

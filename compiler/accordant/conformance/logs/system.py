@@ -18,6 +18,7 @@ from accordant.conformance.logs.handlers import Handler, event_of, local_model
 from accordant.conformance.logs.network import Network, Packet
 from accordant.conformance.logs.nodes import Logged, Members
 from accordant.conformance.logs.order import Receives, causal_order
+from accordant.conformance.logs.unsynced import losable_lines
 from accordant.conformance.logs.values import Values, successors
 from accordant.conformance.logs.variables import declared
 from accordant.finite.stepping import Change
@@ -41,6 +42,25 @@ class Freedoms:
     mid_run: int = 0
 
 
+class Steps:
+    """The local steps of a spec, compiled once for all searches: `handlers` by role and trigger."""
+
+    def __init__(self, model: Model, module: Module, vocabulary: Vocabulary) -> None:
+        self.whole, self.module, self.vocabulary = model, module, vocabulary
+        self.model = local = local_model(model)
+        self.machine = Machine(local)
+        self.handlers: dict[str, dict[Event, list[Handler]]] = {r.name: {} for r in model.roles}
+        types = Types(module)
+        for action in local.actions:
+            if (trigger := event_of(action)) is not None:
+                event = vocabulary.event(action.role, *trigger)
+                handler = Handler(local, module, types, action)
+                self.handlers[action.role].setdefault(event, []).append(handler)
+        for event in vocabulary.events:  # a message without a handler still leaves its link
+            for role in event.roles if event.kind == "receive" else ():
+                self.handlers[role].setdefault(event, [])
+
+
 class System:
     """The mutable state of the nodes and the network, and everything that a search reads.
 
@@ -51,9 +71,7 @@ class System:
 
     def __init__(
         self,
-        model: Model,
-        module: Module,
-        vocabulary: Vocabulary,
+        steps: Steps,
         members: Members,
         cluster: Any,
         code: Mapping[NodeId, Role],
@@ -64,27 +82,21 @@ class System:
         never_crashes: Collection[str],
     ) -> None:
         self.never_crashes, self.freedoms, logged = never_crashes, freedoms, freedoms.logged
-        self.vocabulary, self.members, self.logged, self.cut = vocabulary, members, logged, cut
-        self.model = local = local_model(model)
-        self.machine = Machine(local)
-        self.abstraction = Abstraction(self.machine, module, cluster, code)
+        self.members, self.logged, self.cut = members, logged, cut
+        self.model = local = steps.model
+        self.machine, self.handlers, self.vocabulary = (
+            steps.machine,
+            steps.handlers,
+            steps.vocabulary,
+        )
+        self.abstraction = Abstraction(self.machine, steps.module, cluster, code)
         self.state = self.abstraction.state
-        self.network = Network(model)
-        self.nodes = {role.name: members.of(role.name) for role in model.roles}
+        self.network = Network(steps.whole)
+        self.nodes = {role.name: members.of(role.name) for role in local.roles}
         self.sorts = {declaration.sort: declaration for declaration in local.sorts}
-        self.handlers: dict[str, dict[Event, list[Handler]]] = {r: {} for r in self.nodes}
-        types = Types(module)
-        for action in local.actions:
-            if (trigger := event_of(action)) is not None:
-                event = vocabulary.event(action.role, *trigger)
-                handler = Handler(local, module, types, action)
-                self.handlers[action.role].setdefault(event, []).append(handler)
-        for event in vocabulary.events:  # a message without a handler still leaves its link
-            for role in event.roles if event.kind == "receive" else ():
-                self.handlers[role].setdefault(event, [])
-        self.stops = {a.role for a in model.actions if a.trigger == Crashed(stops=True)}
+        self.stops = {a.role for a in steps.whole.actions if a.trigger == Crashed(stops=True)}
         self.phases = {s.holder: s for s in local.symbols if s.kind == "phase"}
-        self._add_ordered(module, ordered)
+        self._add_ordered(steps.module, ordered)
         self.variables = declared(local)
         durable = (
             v for own in self.variables.values() for v in own.values() if v.kind == "durable"
@@ -93,7 +105,6 @@ class System:
         self.running = [n for n in lines if freedoms.mid_run and not _starts(lines[n])]
         self._early: set[Line] = set()
         self.leftover: set[Line] = set()
-        self.losable: set[Line] = set()
         for node, own in lines.items():
             for rank, line in enumerate(own):
                 line.rank = rank
@@ -102,9 +113,10 @@ class System:
             self._early.update(first := list(islice(events, freedoms.mid_run)))
             if node in self.running:
                 self._join(node, first)
-            if freedoms.unsynced:
-                self._find_losable(own)
-        self.order, self.blocked = causal_order(vocabulary, members, lines, logged, cut, self.early)
+        self.losable = set(losable_lines(lines, freedoms.unsynced, logged, cut, self.early))
+        self.order, self.blocked = causal_order(
+            self.vocabulary, members, lines, logged, cut, self.early
+        )
         self.lines: dict[NodeId, list[Line]] = {node: [] for node in members.roles}
         for position, line in enumerate(self.order):
             line.position = position
@@ -124,15 +136,6 @@ class System:
                 break
             seen.add((line.event, line.peer))
             self.leftover.add(line)
-
-    def _find_losable(self, lines: Sequence[Line]) -> None:
-        """Find the lines from which all lines up to a crash are of unsynced events."""
-        losable = False
-        for line in reversed(lines):
-            if line.event.kind == "crash":
-                losable = True
-            elif losable := losable and (not line.acts or line.event in self.freedoms.unsynced):
-                self.losable.add(line)
 
     def early(self, line: Line) -> bool:
         """Whether a line may receive a message that was sent before the log."""

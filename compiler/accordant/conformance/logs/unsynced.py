@@ -9,13 +9,16 @@ these steps, what remains is an execution of the model.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from typing import NamedTuple, TypeAlias
 
 from accordant_runtime.contract import NodeId
 
+from accordant.conformance.logs.events import MISSING, Event, Line
 from accordant.conformance.logs.handlers import Handler
 from accordant.conformance.logs.network import Packet
+from accordant.conformance.logs.nodes import Logged
 from accordant.finite.integers import lookup
 from accordant.finite.live import LiveState
 from accordant.finite.stepping import Change
@@ -37,6 +40,53 @@ class Unsynced(NamedTuple):
     packet: Packet | None
     known: frozenset[tuple[NodeId, str]]
     marks: Sequence[Hashable]
+
+
+def losable_lines(
+    lines: Mapping[NodeId, Sequence[Line]],
+    unsynced: Collection[Event],
+    logged: Logged,
+    cut: Collection[NodeId],
+    early: Callable[[Line], bool],
+) -> Iterator[Line]:
+    """Yield the lines from which all lines up to a crash are `unsynced`, and may be unheard of."""
+    if not unsynced:
+        return
+    receives = (x for own in lines.values() for x in own if x.event.kind == "receive")
+    heard = {
+        (x.peer, x.event.name, x.fields) for x in receives if x.peer != x.node and not early(x)
+    }
+    for node, own in lines.items():
+        synced = set() if node in cut else _heard_of(own, heard, logged)
+        losable = False
+        for line in reversed(own):
+            if line.event.kind == "crash":
+                losable = True
+            elif (
+                losable := losable
+                and line not in synced
+                and (line.event in unsynced or not line.acts)
+            ):
+                yield line
+
+
+def _heard_of(lines: Sequence[Line], heard: Collection[Hashable], logged: Logged) -> set[Line]:
+    """Return the first line of each message that was received, and sent in only one incarnation."""
+    first: dict[Hashable, dict[int, Line]] = defaultdict(dict)
+    crashes, vague = 0, set[Event]()
+    for line in lines:
+        crashes += line.event.kind == "crash"
+        if line.event.kind == "send" and (
+            MISSING in line.fields or not logged(line.node, line.event)
+        ):
+            vague.add(line.event)
+        elif (
+            line.event.kind == "send"
+            and (key := (line.node, line.event.name, line.fields)) in heard
+        ):
+            first[key].setdefault(crashes, line)
+    once = (line for own in first.values() if len(own) == 1 for line in own.values())
+    return {line for line in once if line.event not in vague}
 
 
 def rolled_back(
