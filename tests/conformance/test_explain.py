@@ -133,11 +133,11 @@ def test_the_state_has_variables_of_every_shape(check) -> None:
 def test_a_rejection_advises_on_guessed_sizes(check) -> None:
     log = [pay("a", 1), result("a", True, 4)]
     found = check(log, search=2000)
-    (advice,) = found.data["advice"]
+    advice = found.data["advice"][0]
     assert found.status == "deviates"
     assert advice.endswith("--nodes Shop=2")
     assert check(log, nodes=advice.split()[-1]).status == "conforms"
-    assert check(log, nodes="Shop=1").data["advice"] == []
+    assert not any("--nodes" in text for text in check(log, nodes="Shop=1").data["advice"])
 
 
 def test_an_unknown_names_the_events_that_decide_it(check) -> None:

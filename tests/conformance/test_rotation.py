@@ -190,7 +190,7 @@ def test_the_newest_rotation_may_be_the_missing_one() -> None:
     write("depot.log", SHIPPED + SHIPPED)
     result = check()
     assert "missing between logs/shop.log.2 and logs/shop.log" in result.warnings
-    assert "rotation deleted no file before logs/shop.log.2" in " ".join(str(result).split())
+    assert "rotation deleted a file before logs/shop.log.2" in " ".join(str(result).split())
 
 
 def test_a_log_with_a_gap_does_not_pass() -> None:

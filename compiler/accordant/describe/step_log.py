@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import enum
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any, Final, assert_never
 
@@ -39,10 +39,18 @@ _LONGEST: Final = 240
 class StepLog(Observer):
     """Writes down `most` steps of a run, the first of them the one with the index `since`.
 
-    If there is a monitor, it has seen each step before this does, and knows its handler.
+    If there is a monitor, it has seen each step before this does, and knows its handler. The
+    variables of `opaque` nodes are not shown.
     """
 
-    def __init__(self, monitor: Monitor | None = None, since: int = 0, most: int = 1000) -> None:
+    def __init__(
+        self,
+        monitor: Monitor | None = None,
+        since: int = 0,
+        most: int = 1000,
+        opaque: Collection[NodeId] = (),
+    ) -> None:
+        self._opaque = opaque
         self.steps: list[Step] = []
         self._monitor = monitor
         self._since = since
@@ -183,6 +191,8 @@ class StepLog(Observer):
 
     def _places(self, node: NodeId, code: Role) -> Iterator[tuple[str, str]]:
         """Yield the variables of a node with their values, maps by their entries."""
+        if node in self._opaque:
+            return
         for name, attribute in self._module.ROLES[self._roles[node]].VARIABLES.items():
             yield from _entries(f"{node}.{name}", getattr(code, attribute))
 

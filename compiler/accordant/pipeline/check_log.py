@@ -28,6 +28,7 @@ from accordant.conformance.logs import check
 from accordant.conformance.logs.files import LogError, Mapper, Reader, Record, is_native
 from accordant.conformance.logs.nodes import Members
 from accordant.conformance.logs.rotation import listing
+from accordant.describe.log_steps import log_execution
 from accordant.describe.logs import log_check
 from accordant.document.runs import LogCheck
 from accordant.errors import UsageError
@@ -70,13 +71,21 @@ def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
         settings.search,
         continues,
     )
+
+    def records() -> Iterator[Record]:
+        for number, record in enumerate(_records(reader, given)):
+            if not number % 2000:
+                call.advance(reader.total, None, "lines read")
+            yield record
+
     try:
-        verdict = check.check_log(one.model, module, reader, _records(reader, given), options)
+        verdict = check.check_log(one.model, module, reader, records(), options)
     except (LogError, CheckingError) as error:
         raise UsageError(str(error)) from None
     name = "<events>" if isinstance(given[0], Mapping) else str(given[0])
     document = log_check(one, name, verdict, time.monotonic() - began)
-    call.report(document, Extras(warnings="".join(f"{line}\n" for line in verdict.warnings)))
+    warnings = "".join(f"{line}\n" for line in verdict.warnings)
+    call.report(document, Extras(one.source, warnings, steps=partial(log_execution, verdict)))
     return document
 
 

@@ -29,7 +29,7 @@ _ADVICE: Final = 600
 """The steps that are tried for one line, to see whether an option would help."""
 
 _EARLY: Final = 10
-"""A line among so many first ones of its node suggests that the start of the log is missing."""
+"""The value of `--mid-run` that is advised, if one of a node's very first lines is rejected."""
 
 
 @dataclass(frozen=True)
@@ -133,13 +133,13 @@ def check_log(
             options.never_crashes,
         )
 
-    def retry(**changes: Any) -> Search | None:
+    def retry(patience: int = 1, **changes: Any) -> Search | None:
         """Return a search that gets past the line with other options."""
         other = replace(options, **changes)
         with suppress(AccordantError):  # more nodes may need constants, or violate an assumption
             nodes = find_members(module, lines, decoder.nodes, other.nodes)
             if found is not None and passes(
-                again := Search(build(other, nodes)), found.line, short
+                again := Search(build(other, nodes)), found.line, short, patience
             ):
                 return again
         return None
@@ -231,7 +231,7 @@ def _advice(
 ) -> Iterator[str]:
     """Yield the options with which a rejected line is explained, and when they are right."""
     for role in guessed:
-        if retry(nodes={**options.nodes, role: (count := len(system.nodes[role])) + 1}):
+        if retry(4, nodes={**options.nodes, role: (count := len(system.nodes[role])) + 1}):
             yield (
                 f"the number of {role} nodes was guessed from the log; if there were more than "
                 f"{count}, give it, as in --nodes {role}={count + 1}"
@@ -250,7 +250,7 @@ def _advice(
             yield f'if the program logs these events only sometimes, say so: --optional "{events}"'
     oldest = {file.log: file for file in reversed(reader.listing.files)}.values()
     rotated = sorted(file.path for file in oldest if file.date or file.age is not None)
-    if not options.mid_run and (rotated or line.rank < _EARLY) and retry(mid_run=_EARLY):
+    if not options.mid_run and (rotated or line.rank < 3) and retry(mid_run=_EARLY):
         deleted = f" because rotation deleted a file before {rotated[0]}" if rotated else ""
         yield f"if the log begins in mid-run{deleted}, say so with --mid-run {_EARLY}"
 

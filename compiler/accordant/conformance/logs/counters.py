@@ -151,15 +151,10 @@ class Counters:
 
         The `sample` stands for several values, so a message with it stands for several too.
         """
-        system, action = self._system, handler.action
-        node = arguments[action.node]
-        values = tuple([arguments[parameter] for parameter in action.parameters])
-        receiver: Any
-        for compiled in system.machine.effects(action):
-            event = system.vocabulary.event("", compiled.effect.kind, compiled.effect.name)
-            for fields, receiver in compiled(system.state.structure, values):
-                yield system.logged(node, event, receiver) or system.logged(node, event)
-                yield event in system.logged.optional[node]
-                if receiver is not None:
-                    yield sample in atoms(fields)
-                    yield not system.unreceived(Packet(event.name, node, receiver, fields))
+        system, node = self._system, arguments[handler.action.node]
+        for event, fields, receiver in system.effects(handler, arguments):
+            yield system.logged(node, event, receiver) or system.logged(node, event)
+            yield event in system.logged.optional[node]
+            if receiver is not None:
+                yield sample in atoms(fields)
+                yield not system.unreceived(Packet(event.name, node, receiver, fields))

@@ -238,13 +238,15 @@ def _blocked(system: System) -> Unexplained | None:
     return Unexplained(receive, _event(system, receive), never_sent(system, receive, later))
 
 
-def passes(search: Search, line: Line, limits: Limits, forgets: bool = True) -> bool:
-    """Whether a search explains all lines up to and including this one."""
+def passes(
+    search: Search, line: Line, limits: Limits, patience: int = 1, forgets: bool = True
+) -> bool:
+    """Whether a search explains all lines up to this one, which gets `patience` times the limit."""
     order = search.system.order
     if line.position >= len(order) or order[line.position] is not line:
         return False
     while search.level <= line.position:
-        stalled = search.stalled >= limits.attempts
+        stalled = search.stalled >= limits.attempts * (patience if search.line is line else 1)
         if search.exhausted or stalled or not limits.goes_on(search.level, len(order)):
             return False
         if forgets:

@@ -267,17 +267,13 @@ class Search:
         Each output needs a line. A message needs one for at least one of its receivers: a copy that
         a program does not send is like one that is lost.
         """
-        system, action = self.system, handler.action
-        values = tuple([arguments[parameter] for parameter in action.parameters])
+        system = self.system
         sent: list[Packet] = []
         groups: dict[tuple[Event, Any], list[Any]] = {}
-        receiver: Any
-        for compiled in system.machine.effects(action):
-            event = system.vocabulary.event("", compiled.effect.kind, compiled.effect.name)
-            for fields, receiver in compiled(system.state.structure, values):
-                groups.setdefault((event, fields), []).append(receiver)
-                if receiver is not None and self.moves.alone in (None, receiver):
-                    sent.append(Packet(event.name, node, receiver, fields))
+        for event, fields, receiver in system.effects(handler, arguments):
+            groups.setdefault((event, fields), []).append(receiver)
+            if receiver is not None and self.moves.alone in (None, receiver):
+                sent.append(Packet(event.name, node, receiver, fields))
         dues: list[Due] = []
         for (event, fields), receivers in () if self.moves.silent(state, node) else groups.items():
             required = any(system.logged(node, event, receiver) for receiver in receivers)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from typing import Any
@@ -26,6 +26,7 @@ from accordant.finite.successors import Machine
 from accordant.model.layout import symbols_in
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Crashed, Model
+from accordant.model.term import Var
 
 
 @dataclass(frozen=True)
@@ -207,6 +208,16 @@ class System:
                 raise LogError(f"{line.source}: the field `{layout.name}`: {error}") from None
         line.fields = tuple(fields)
         self.stated(line)  # puts the values into their carriers
+
+    def effects(
+        self, handler: Handler, arguments: Mapping[Var, Any]
+    ) -> Iterator[tuple[Event, Any, Any]]:
+        """Yield the messages and outputs of a step from the present state, with their receivers."""
+        values = tuple([arguments[parameter] for parameter in handler.action.parameters])
+        for compiled in self.machine.effects(handler.action):
+            event = self.vocabulary.event("", compiled.effect.kind, compiled.effect.name)
+            for fields, receiver in compiled(self.state.structure, values):
+                yield event, fields, receiver
 
     def phase(self, node: NodeId) -> object:
         """Return `Up`, `Down` or `Fresh`."""
