@@ -26,7 +26,7 @@ _PER_LINE: Final = 30
 """Further attempts for each line before it: a rejection must rule out their other explanations."""
 
 _STALLED: Final = 2_000
-"""After so many attempts for one line, its node is checked alone."""
+"""After so many attempts for one line, each node is checked alone."""
 
 _BATCH: Final = 500
 
@@ -145,19 +145,25 @@ def _to_the_end(search: Search, limits: Limits) -> tuple[Unexplained | None, lis
             )
         return refuted[node]
 
+    def refute_any(line: Line) -> Unexplained | None:
+        alone = next(filter(None, map(refute, (line.node, *system.lines))), None)
+        if alone is None:
+            return None
+        return _unexplained(search) if alone.line is line else replace(alone, first=False)
+
     while (line := search.line) is not None:
         if system.impossible(line):
             break
         if search.exhausted:
             bounds = [*search.moves.bounds, *_too_early(search, line)]
             break
-        if search.stalled >= _STALLED and (alone := refute(line.node)) and alone.line is line:
-            return _unexplained(search), []
+        if search.stalled >= _STALLED and (alone := refute_any(line)):
+            return alone, []
         if search.stalled >= limits.attempts + _PER_LINE * search.level:
             events = ", ".join(worth_logging(system, line))
             advice = f"to decide this line, also log {events}; or else " if events else ""
             limit = f"the search reached its limit of {limits.attempts:,} steps"
-            bounds = [f"{limit}; {advice}raise --search"]
+            bounds = [*filter(None, [search.unstated]), f"{limit}; {advice}raise --search"]
             break
         if not limits.goes_on(search.level, total):
             bounds = ["out of time"]
@@ -168,10 +174,7 @@ def _to_the_end(search: Search, limits: Limits) -> tuple[Unexplained | None, lis
     found = _unexplained(search)
     if not bounds:
         return _cause(search, line, limits) or found, []
-    for node in (line.node, *system.lines):
-        if (alone := refute(node)) is not None:
-            return found if alone.line is line else replace(alone, first=False), []
-    return found, bounds
+    return (alone, []) if (alone := refute_any(line)) else (found, bounds)
 
 
 def _too_early(search: Search, line: Line) -> Iterator[str]:
@@ -220,8 +223,9 @@ def _cause(search: Search, line: Line, limits: Limits) -> Unexplained | None:
     search.goto(search.root)
     again, cause = Search(system, trusted=line), None
     last = system.order[-1] if system.blocked else max([line, *stuck], key=lambda x: x.position)
-    passes(again, last, replace(limits, attempts=min(_STALLED, limits.attempts)), forgets=False)
-    if again.level > line.position:
+    limits = replace(limits, attempts=min(_STALLED, limits.attempts))
+    if passes(again, line, limits, 0.25, forgets=False):
+        passes(again, last, limits, forgets=False)
         sender = system.blocked and again.line and again.line.node == system.blocked[0].peer
         cause = _unexplained(again) if sender or again.line in stuck else _blocked(system)
     again.goto(again.root)
@@ -239,7 +243,7 @@ def _blocked(system: System) -> Unexplained | None:
 
 
 def passes(
-    search: Search, line: Line, limits: Limits, patience: int = 1, forgets: bool = True
+    search: Search, line: Line, limits: Limits, patience: float = 1, forgets: bool = True
 ) -> bool:
     """Whether a search explains all lines up to this one, which gets `patience` times the limit."""
     order = search.system.order

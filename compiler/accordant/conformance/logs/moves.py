@@ -42,7 +42,7 @@ _HIDDEN = {"start": 0.1, "restart": 0.1, "receive": 1, "request": 1.5, "timeout"
 _PHASES = {"start": "Fresh", "restart": "Down"}
 """The phase in which a node has an event, unless that is `Up`."""
 
-_GRANTED = 4
+_GRANTED = 0.5
 """The cost of receiving a message that no step has sent."""
 
 AHEAD = 1.5
@@ -75,7 +75,8 @@ class Move(NamedTuple):
 
     `line` is the line of the trigger, or of the `due` effect at that index. `packet` leaves the
     network. If there are `ignorers`, the move is possible only if all of them can be disabled. A
-    `granted` message is received or sent although no step of the execution sends it.
+    `granted` message is received or sent although no step of the execution sends it. A move with a
+    `guess` only gives that unknown variable a value.
     """
 
     node: NodeId
@@ -87,6 +88,7 @@ class Move(NamedTuple):
     due: int | None = None
     ignorers: Sequence[tuple[Handler, Mapping[Var, Any]]] = ()
     granted: tuple[Packet, ...] = ()
+    guess: str | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -421,7 +423,11 @@ class Moves:
             else:
                 streams += [self._trigger(state, move, cost, fields, n, guided) for n in outside]
             if self._trusted is not None and node == self._trusted.node and self._trusts(line):
-                streams += [self._trigger(state, move, _GRANTED, fields, n) for n in peers if n]
+                streams += [
+                    self._trigger(state, move, cost + 2, fields, n)
+                    for n in peers
+                    if n not in (None, node)
+                ]
             if inside := [n for n in peers if n not in outside]:
                 packets = system.network.inbox(node, event.name, inside, hints)
                 streams.append(self._deliveries(state, move, cost, packets, guided))
@@ -436,10 +442,10 @@ class Moves:
         assert handler.sender is not None
         if handler.sender.sort.name != self.system.members.roles[sender]:
             return
-        inputs: Iterable[Mapping[Var, Any] | None] = [None]
-        if not state.lacks(node, handler.needs):
-            inputs = self.counters.useful(handler, node, sender, self.next_line(state, node))
-        for known in inputs:
+        if name := state.lacks(node, handler.needs):
+            yield cost, move._replace(guess=name)
+            return
+        for known in self.counters.useful(handler, node, sender, self.next_line(state, node)):
             given = known or {handler.action.node: node, handler.sender: sender}
             steps = self._steps(state, move, cost, dict(given), guided)
             if known is None:

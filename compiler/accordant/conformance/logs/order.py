@@ -84,20 +84,18 @@ def causal_order(
         if line.event.kind == "send":
             everywhere.add(line)
     nodes = {role: members.of(role) for role in set(members.roles.values())}
+    old = {(line.event, _columns(line)) for line in everything if early(line)}
 
     def ready(line: Line) -> bool:
         if line.event.kind != "receive" or sends.explains(line):
             return True
+        if (line.event, _columns(line)) in old and not everywhere.explains(line):
+            return True
         send = vocabulary.event("", "send", line.event.name)
         senders = [n for role in line.event.peers for n in nodes[role] if line.peer in (None, n)]
-        return (
-            not senders
-            or (early(line) and not everywhere.explains(line))
-            or any(
-                not logged(node, send, line.node)
-                or (node in cut and cursors[node] == len(lines[node]))
-                for node in senders
-            )
+        return not senders or any(
+            not logged(node, send, line.node) or (node in cut and cursors[node] == len(lines[node]))
+            for node in senders
         )
 
     # Files with different nodes have no common order, so their lines are spread evenly.

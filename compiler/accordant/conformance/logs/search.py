@@ -96,6 +96,7 @@ class Search:
         self.stalled = 0  # the work since `furthest` last got further
         self.reach = dict.fromkeys(system.members.roles, 0)
         self.mismatch: tuple[Line, State, Changes] | None = None
+        self.unstated: str | None = None  # the last bound that is due to an unknown variable
         self._random = Random(0)
         self._serial = count()
         roles = system.members.roles
@@ -205,7 +206,7 @@ class Search:
                 self.work += 1
                 self.stalled += 1
                 children, move = list(self._children(state, move)), None
-                for child in reversed(children):
+                for rank, child in reversed(list(enumerate(children))):
                     if child.level > state.level:
                         self._paid.setdefault(state.level, cost)
                         reached.append((child, cost))
@@ -214,7 +215,7 @@ class Search:
                     own = (
                         AHEAD + log2(child.done - child.level) if child.done > state.done else cost
                     )
-                    own += _surcharge(child)
+                    own += _surcharge(child) + (log2(1 + rank) / 2 if child.note else 0)
                     entry = (own, next(self._serial), own, child, None, None)
                     heapq.heappush(queue, entry)
                 if reached:
@@ -288,7 +289,7 @@ class Search:
         """Yield the new states that a move leads to."""
         system, moves, handler, node = self.system, self.moves, move.handler, move.node
         tested = [handler] if handler else [one for one, _ in move.ignorers]
-        if name := state.lacks(node, (name for one in tested for name in one.tests)):
+        if name := move.guess or state.lacks(node, (name for one in tested for name in one.tests)):
             yield from self._guess(state, node, name)
             return
         line = moves.next_line(state, node)
@@ -331,7 +332,8 @@ class Search:
         values, complete = candidates(system.values, stored, self.moves.context(state, node, 1))
         if not complete:
             reason = f"only some values of `{name}` at the start of the log were tried"
-            self.moves.bounds[f"{reason}; state it in the first line of {node}"] = None
+            self.unstated = f"{reason}; state it in the first line of {node}"
+            self.moves.bounds[self.unstated] = None
         for rows in values:
             change = assignment(system.state.structure, node, rows)
             yield from self._assume(state, node, name, change)

@@ -146,7 +146,8 @@ class System:
 
     def window(self, node: NodeId) -> int:
         """Return the number of a node's lines in which messages from before the log may arrive."""
-        return 1 + max((line.rank for line in self._early if line.node == node), default=-1)
+        ranks = [line.rank for line in self._early if line.node == node]
+        return 1 + max(ranks) if len(ranks) == self.freedoms.mid_run else len(self.lines[node])
 
     def keeps(self, packet: Packet, event: Event) -> bool:
         """Whether a message from before the log is in flight after the line with this event."""
