@@ -5,9 +5,11 @@ from __future__ import annotations
 import heapq
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from itertools import accumulate
 from typing import Any
 
 from accordant_runtime.contract import NodeId
+from accordant_runtime.types import IntShape
 
 from accordant.conformance.logs.events import MISSING, Line, Vocabulary
 from accordant.conformance.logs.nodes import Logged, Members
@@ -62,6 +64,16 @@ class Receives:
         )
 
 
+def _clock(lines: Sequence[Line]) -> list[int]:
+    """Return for each line the highest counter so far; one without any goes with the next."""
+    values, following = [], 0
+    for line in reversed(lines):
+        fields = zip(line.event.shapes, line.values, strict=True)
+        counters = (x for shape, x in fields if isinstance(shape, IntShape) and x is not MISSING)
+        values.append(following := next(counters, following))
+    return list(accumulate(reversed(values), max))
+
+
 def causal_order(
     vocabulary: Vocabulary,
     members: Members,
@@ -98,12 +110,15 @@ def causal_order(
             for node in senders
         )
 
-    # Files with different nodes have no common order, so their lines are spread evenly.
+    # Files with different nodes have no common order. A counter such as the term then serves as a
+    # clock, and lines with the same value are spread evenly.
     merged = len({frozenset(x.source.file for x in own) for own in lines.values() if own}) == 1
 
+    clocks = {node: [] if merged else _clock(own) for node, own in lines.items()}
+
     def entry(node: NodeId) -> tuple[float, NodeId]:
-        at = cursors[node]
-        return lines[node][at].position if merged else (at + 0.5) / len(lines[node]), node
+        at, own = cursors[node], lines[node]
+        return own[at].position if merged else clocks[node][at] + (at + 0.5) / len(own), node
 
     heap = sorted(entry(node) for node in lines if lines[node])
     order: list[Line] = []
