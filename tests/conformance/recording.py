@@ -21,7 +21,8 @@ SIZES = {"FlexiblePaxos": {"q1": 2, "q2": 2}, "ReliableBroadcast": {"f": 1, "Nod
 
 
 class Logger(Observer):
-    def __init__(self, module):
+    def __init__(self, module, variables=False):
+        self.variables = variables
         self.module, self.codec, self.events = module, PlainCodec(module), []
 
     def begin(self, module, cluster, code):
@@ -53,6 +54,11 @@ class Logger(Observer):
                 self.note(step.node, "send", effect.message, to=effect.receiver)
             elif isinstance(effect, self.module.Tell):
                 self.note(step.node, "output", effect.output)
+        if self.variables and not isinstance(step, steps.Crash | steps.Restart):
+            shapes = self.codec.types.variables(type(code))
+            own = [(n, a) for n, a in code.VARIABLES.items() if a in shapes]
+            values = {n: self.codec.encode(shapes[a], getattr(code, a)) for n, a in own}
+            self.events.append({"node": step.node, "variables": values})
         return False
 
 
@@ -61,10 +67,10 @@ def module_for(spec):
     return module_of(compile_file(spec).protocol)
 
 
-def record(spec, count, seed=0, faults=DEFAULT_FAULTS, **options):
+def record(spec, count, seed=0, faults=DEFAULT_FAULTS, variables=False, **options):
     """Return the events of a run of `count` steps, its nodes, and its constants as TOML."""
     module = module_for(spec)
-    cluster, logger = make_cluster(module, SIZES.get(module.PROTOCOL)), Logger(module)
+    cluster, logger = make_cluster(module, SIZES.get(module.PROTOCOL)), Logger(module, variables)
     faults = replace(faults, forge_interval=0)
     simulate(module, cluster, seed, steps=count, faults=faults, observer=logger, **options)
     nodes = {**by_role(module, cluster), **parameters(module, cluster)}

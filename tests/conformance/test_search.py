@@ -251,3 +251,37 @@ def test_a_send_that_no_step_makes_does_not_pass(name: str, tmp_path: Path) -> N
     log = [*events[: last + 1], events[last]]
     result = accordant.check_log(log, logged="all", search=3000, **options)
     assert (result.status, result.line[1]) == ("deviates", len(log)), result.text
+
+
+def loosened(events, chance: random.Random):
+    """Return a correct log without some of its lines and variables, and the options for it."""
+    names = sorted({event["event"] for event in events if "event" in event})
+    optional = chance.sample(names, min(2, len(names)))
+    start = chance.choice([0, len(events) // 3])
+    if start:  # a message from before the log needs a line
+        optional = [name for name in optional if not name.startswith("receive")]
+    log = []
+    for event in events[start:]:
+        stated = {k: v for k, v in event.get("variables", {}).items() if chance.random() < 0.7}
+        if "event" not in event:
+            log += [{**event, "variables": stated}] if stated else []
+        elif event["event"] not in optional or chance.random() < 0.5:
+            log.append(event)
+    unsynced = chance.choice([(), "all"])
+    return log, {"optional": optional, "unsynced": unsynced, "mid_run": len(log) if start else None}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("path", [ELECTION, *SPECS], ids=lambda path: path.stem)
+@pytest.mark.slow_cases("[!e]*")
+def test_no_freedom_rejects_a_simulated_run(path: Path, tmp_path: Path) -> None:
+    verdicts = []
+    for seed in (1, 2, 3):
+        events, nodes, constants = record(path, 40, seed, variables=True)
+        (table := tmp_path / "constants.toml").write_text(constants)
+        options = {"spec": path, "nodes": nodes, "constants": table, "search": 500}
+        verdicts.append(accordant.check_log(events, **options).status)
+        log, freedoms = loosened(events, random.Random(seed))
+        result = accordant.check_log(log, **options, **freedoms)
+        assert result.status != "deviates", result.text
+    assert set(verdicts) == {"conforms"}

@@ -111,6 +111,7 @@ def decide(build: Callable[[], System], limits: Limits) -> Decision:
         search.run(min(_BATCH, limits.attempts))
     if search.root.level and search.line is not None and in_time:
         search, trail, work = Search(build()), Trail(), search.work
+    found: Unexplained | None
     if search.line is not None and not in_time:
         found, bounds = _unexplained(search), ["out of time"]
     else:

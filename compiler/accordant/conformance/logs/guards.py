@@ -8,7 +8,6 @@ from typing import Any, NamedTuple
 from accordant.conformance.logs.events import Event
 from accordant.conformance.logs.handlers import Handler
 from accordant.conformance.logs.system import System
-from accordant.diagnostics import Span
 from accordant.model.substitute import substitute
 from accordant.model.system import Branch
 from accordant.model.term import Element, Equal, Term, Var, conjuncts, exists, free_variables
@@ -30,8 +29,8 @@ def _is_false(system: System, handler: Handler, term: Term, known: Mapping[Var, 
     return not system.machine.compile(term, tuple(known))(system.state.structure, *known.values())
 
 
-def _quoted(span: Span) -> str:
-    return f"`{' '.join(span.text.split()):.200}`"
+def _quoted(text: str) -> str:
+    return f"`{' '.join(text.split()):.200}`"
 
 
 def disabling(system: System, handler: Handler, known: Mapping[Var, Any]) -> Iterator[Guard]:
@@ -40,7 +39,7 @@ def disabling(system: System, handler: Handler, known: Mapping[Var, Any]) -> Ite
     for term, span in handler.action.conditions:
         if set(conjuncts(term)) <= set(local) and _is_false(system, handler, term, known):
             if span != handler.action.span:
-                yield Guard(f"{_quoted(span)} is false", str(span))
+                yield Guard(f"{_quoted(span.text)} is false", str(span))
             elif isinstance(term, Equal) and isinstance(term.right, Element):
                 yield Guard(f"the handler needs the state {term.right.name}", str(span))
 
@@ -61,7 +60,9 @@ def bypassing(
     for branches in _around(handler, event):
         for one in branches:
             if _is_false(system, handler, exists(one.rounds, one.condition), arguments):
-                yield Guard(f"{_quoted(one.span)} is {str(not one.outcome).lower()}", str(one.span))
+                yield Guard(
+                    f"{_quoted(one.span.text)} is {str(not one.outcome).lower()}", str(one.span)
+                )
                 break
 
 
@@ -70,6 +71,8 @@ def required(handler: Handler, trigger: Event, event: Event) -> Iterator[Guard]:
     for branches in _around(handler, event):
         if branches:
             span, outcome = branches[-1].span, str(branches[-1].outcome).lower()
-            yield Guard(f"it needs a `{trigger}` for which {_quoted(span)} is {outcome}", str(span))
+            yield Guard(
+                f"it needs a `{trigger}` for which {_quoted(span.text)} is {outcome}", str(span)
+            )
         elif handler.action.span is not None:
             yield Guard(f"it needs a `{trigger}`", str(handler.action.span))

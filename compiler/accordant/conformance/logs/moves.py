@@ -213,7 +213,9 @@ class Moves:
                 if event.kind == "receive" and not (unknown or system.network.order(event.name)):
                     useful = self.counters.useful
                     peers = [
-                        n for n in peers if any(True for h in own for _ in useful(h, node, n, line))
+                        n
+                        for n in peers
+                        if n == node or any(True for h in own for _ in useful(h, node, n, line))
                     ]
                 found += [(event, peers)] if peers else []
             self.awaited[key] = found
