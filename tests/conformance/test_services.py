@@ -294,7 +294,9 @@ def test_an_unknown_variable_has_one_value(check) -> None:
 def test_the_first_lines_may_be_the_rest_of_one_step(check) -> None:
     log = "a Vote to=b term=9; b .term=8; b election; b Vote to=a term=9; b Vote from=a term=9"
     assert verdict(check(log, logged="receive", mid_run=1)) == PASSES
-    twice = "a Vote to=b term=9; a .term=9; a Vote to=b term=9; b .term=0"
+    both = "a Vote to=b term=9; a Vote to=c term=9; b .term=0; c .term=0"
+    assert verdict(check(both, logged="receive,timeout", mid_run=1)) == PASSES
+    twice = "a Vote to=b term=9; a .term=9; a Vote to=b term=10; b .term=0"
     assert verdict(check(twice, logged="receive,timeout", mid_run=5)) == ("deviates", 3)
 
 

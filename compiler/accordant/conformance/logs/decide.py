@@ -160,6 +160,8 @@ def _to_the_end(search: Search, limits: Limits) -> tuple[Unexplained | None, lis
             break
         if search.stalled >= _STALLED and (alone := refute_any(line)):
             return alone, []
+        if search.stalled >= _STALLED and (blocked := _blocked(system)):
+            return replace(blocked, first=False), []
         if search.stalled >= limits.attempts + _PER_LINE * search.level:
             events = ", ".join(worth_logging(system, line))
             advice = f"to decide this line, also log {events}; or else " if events else ""

@@ -111,9 +111,9 @@ class System:
                 line.rank = rank
                 self._convert(line)
             events = (line for line in own if line.acts)
-            self._early.update(first := list(islice(events, freedoms.mid_run)))
+            self._early.update(islice(events, freedoms.mid_run))
             if node in self.running:
-                self._join(node, first)
+                self._join(node, (line for line in own if line.acts))
         self.losable = set(losable_lines(lines, freedoms.unsynced, logged, cut, self.early))
         self.order, self.blocked = causal_order(
             self.vocabulary, members, lines, logged, cut, self.early
@@ -125,17 +125,22 @@ class System:
         self.values = Values(local, self.abstraction, self.order, lambda x: self.stated(x).values())
         self._receives: dict[tuple[NodeId, str], Receives] = {}
 
-    def _join(self, node: NodeId, first: Sequence[Line]) -> None:
+    def _join(self, node: NodeId, events: Iterator[Line]) -> None:
         """Let a node be up, and find the `leftover` lines: effects of one step before the log."""
         role, seen = self.members.roles[node], set[Any]()
         if (symbol := self.phases.get(role)) is not None:
             self.state.move({symbol: Change(put={(node,): "Up"})})
         handlers = [handler for own in self.handlers[role].values() for handler in own]
-        for line in first:
+        for line in events:
             handlers = [h for h in handlers if (line.event.kind, line.event.name) in h.emits]
-            if not handlers or (line.event, line.peer) in seen:
+            kind = line.event, line.peer  # only a loop has several such effects
+            effects = (e for h in handlers for e in h.action.effects if e.name == line.event.name)
+            repeats = line in self._early and any(
+                len(e.rounds) > (e.receiver in e.rounds) for e in effects
+            )
+            if not handlers or ((kind, line.fields) if repeats else kind) in seen:
                 break
-            seen.add((line.event, line.peer))
+            seen |= {kind, (kind, line.fields)}
             self.leftover.add(line)
 
     def early(self, line: Line) -> bool:
