@@ -288,6 +288,9 @@ def check_log(
     nodes: Mapping[str, int | Sequence[str]] | str | None = None,
     constants: PathLike | None = None,
     logged: Iterable[str] | str = (),
+    optional: Iterable[str] | str = (),
+    unsynced: Iterable[str] | str = (),
+    mid_run: int | None = None,
     search: int = LogSettings.search,
     timeout: float | None = None,
     progress: Callback | None = None,
@@ -296,8 +299,10 @@ def check_log(
 
     `logs` are files or directories, or the events themselves. `map` turns a line into events: a
     function, or `FILE.py:FUNCTION`. `nodes` has the names or the number of each role's nodes, and
-    the parameters. `logged` names events that the program logs even if this log has none. `search`
-    is how many steps are tried for one line.
+    the parameters. `logged` names events that the program logs even if this log has none,
+    `optional` those that it logs only sometimes, and `unsynced` those that it logs before a crash
+    can no longer undo their step. With `mid_run`, the log begins in an unknown state, and so many
+    events of each node may receive older messages. `search` is how many steps are tried for a line.
     """
     settings = LogSettings.of(locals())
     from accordant.pipeline.check_log import check_log as pipeline

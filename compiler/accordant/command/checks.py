@@ -120,7 +120,8 @@ def check_trace(options: Namespace) -> int:
     from accordant.pipeline.check_trace import check_trace
 
     files, nodes = options.files, ",".join(getattr(options, "nodes", ())) or None
-    for_logs = any(name in options for name in ("map", "nodes", "constants", "logged", "search"))
+    names = ("map", "nodes", "constants", "logged", "optional", "unsynced", "mid_run", "search")
+    for_logs = any(name in options for name in names)
     with output(options, "check-trace") as shown:
         traces = settings_of(settings.TraceSettings, options)
         if not for_logs and len(files) == 1 and is_recording(files[0]):

@@ -370,6 +370,19 @@ class LogSettings(ConformanceSettings):
         "for logs: events that the program logs even if this log has none, or `all`",
         (),
     )
+    optional: Iterable[str] | str = option(
+        unchecked("EVENT,…", repeatable=True),
+        "for logs: events that the program logs only sometimes",
+        (),
+    )
+    unsynced: Iterable[str] | str = option(
+        unchecked("EVENT,…", repeatable=True),
+        "for logs: events that are logged before their step is synced, or `all`",
+        (),
+    )
+    mid_run: int | None = option(
+        COUNT, "for logs: begin in mid-run; a node's first N events may receive older messages"
+    )
     constants: Path | None = option(FILE, "for logs: the values of constants, as for `simulate`")
     search: int = option(COUNT, "for logs: how many steps to try for one line", 100_000)
 

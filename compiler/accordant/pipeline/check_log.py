@@ -28,6 +28,7 @@ from accordant.conformance.logs import check
 from accordant.conformance.logs.files import LogError, Mapper, Reader, Record, is_native
 from accordant.conformance.logs.nodes import Members
 from accordant.conformance.logs.rotation import listing
+from accordant.describe.log_steps import log_execution
 from accordant.describe.logs import log_check
 from accordant.document.runs import LogCheck
 from accordant.errors import UsageError
@@ -62,18 +63,29 @@ def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
     options = check.LogOptions(
         partial(_cluster, module, settings.constants),
         _nodes(settings.nodes),
-        [part.strip() for text in _texts("logged", settings.logged) for part in text.split(",")],
+        _events("logged", settings.logged),
+        _events("optional", settings.optional),
+        _events("unsynced", settings.unsynced),
+        settings.mid_run or 0,
         {role.type.name for role in one.protocol.roles if role.never_crashes},
         settings.search,
         continues,
     )
+
+    def records() -> Iterator[Record]:
+        for number, record in enumerate(_records(reader, given)):
+            if not number % 2000:
+                call.advance(reader.total, None, "lines read")
+            yield record
+
     try:
-        verdict = check.check_log(one.model, module, reader, _records(reader, given), options)
+        verdict = check.check_log(one.model, module, reader, records(), options)
     except (LogError, CheckingError) as error:
         raise UsageError(str(error)) from None
     name = "<events>" if isinstance(given[0], Mapping) else str(given[0])
     document = log_check(one, name, verdict, time.monotonic() - began)
-    call.report(document, Extras(warnings="".join(f"{line}\n" for line in verdict.warnings)))
+    warnings = "".join(f"{line}\n" for line in verdict.warnings)
+    call.report(document, Extras(one.source, warnings, steps=partial(log_execution, verdict)))
     return document
 
 
@@ -104,6 +116,10 @@ def _texts(option: str, value: object) -> list[str]:
     if not all(type(item) in (str, int) for item in items):
         raise UsageError(f"{option}: {value!r:.60} is not a list of names")
     return [str(item) for item in items]
+
+
+def _events(option: str, value: object) -> list[str]:
+    return [part.strip() for text in _texts(option, value) for part in text.split(",")]
 
 
 def _nodes(given: Mapping[str, Any] | str | None) -> dict[str, int | Sequence[str]]:

@@ -22,6 +22,7 @@ from accordant_runtime.step import Start
 from accordant.conformance.coverage import Coverage, handlers, unfired
 from accordant.deadline import OutOfTime, limited
 from accordant.describe import common
+from accordant.describe.played_steps import played_execution
 from accordant.describe.simulate import encoded, listing, liveness, retry
 from accordant.describe.simulate import found as violation_of
 from accordant.document import runs
@@ -74,6 +75,7 @@ class _Tally:
     branches: int = 0
     unreached: Sequence[Target] = ()
     replayed: Played | None = None
+    sample: Played | None = None  # the first seed, for a page
     origin: str = "the schedule"
     seed: int | None = None
     failure: Played | None = None
@@ -152,6 +154,8 @@ class ModelBasedTest:
         self._prepare(make_cluster(self._cast.generated, plan.sizes))
         with self._cast.running():
             for report.origin, report.seed, run in self._runs(plan):
+                if report.sample is None and report.seed is not None:
+                    report.sample = run
                 if self._count(run).violation is not None:
                     report.failure = run
                     break
@@ -309,7 +313,9 @@ class ModelBasedTest:
             "seed": None if failure is None else report.seed,
             "schedule": None if shown is None else shown.schedule,
         }
-        self._call.report(document, Extras(objects=objects))
+        how = {"invariants": self._invariants, "omissions": self._omissions}
+        steps = partial(played_execution, self._model, self._cast, shown or report.sample, **how)
+        self._call.report(document, Extras(steps=steps, objects=objects))
         return document
 
 

@@ -114,7 +114,9 @@ def part(document: Document, tone: Tone, spec: Spec | None, steps: Execution | N
         case runs.Replay():
             found = of_runs.replay_part(document)
         case runs.ModelBasedTest():
-            return replace(_plain(document, tone), pictures=(*recovery_plots(document.liveness),))
+            found = replace(_plain(document, tone), pictures=(*recovery_plots(document.liveness),))
+        case runs.LogCheck():
+            found = _plain(document, tone)
         case runs.TraceCheck():
             found = of_runs.trace_part(document)
         case runs.Torture():
