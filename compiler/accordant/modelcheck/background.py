@@ -30,8 +30,9 @@ _INVARIANT = 0.05
 _FIRST_ROUND, _LONGEST_ROUND = 16.0, 64.0
 """Seconds of the rounds, which double. Each ends with an answer about every claim."""
 
-_EXPLICIT = 2 / 3
-"""The share of the explicit-state search in the rounds after the first."""
+_FIRST_SHARES, _SHARES, _LAST_SHARES = (1 / 8, 2 / 5), (1 / 2, 1 / 4), (2 / 3, 1 / 3)
+"""The shares of the sweep and of the deep search at the start of a round: of the first one, of the
+later ones, and of those in which no other search has anything left."""
 
 _AFTERWARDS = 1.5
 """Seconds for a shorter execution, and for the other claims, once one is violated."""
@@ -44,7 +45,7 @@ _ALL_CORES = 60.0
 class Question:
     """Which claims may be broken, and how many seconds there are for all of them.
 
-    `hints`: see `Search`. `endless`: see `Agenda`.
+    `hints`: see `Search`. `endless`: see `Agenda`. `seed`: see `SearchOptions`.
     """
 
     model: Model
@@ -52,6 +53,7 @@ class Question:
     seconds: float
     hints: tuple[Needs, ...] = ()
     endless: bool = False
+    seed: int = 0
 
 
 class Beside(Aside):
@@ -64,11 +66,12 @@ class Beside(Aside):
         seconds: float,
         hints: Sequence[Needs] = (),
         endless: bool = False,
+        seed: int = 0,
     ) -> None:
         self._model = model
         self.found = threading.Event()
         self._answers: dict[str, Execution | NotReached] = {}
-        question = Question(model, tuple(names), seconds, tuple(hints), endless)
+        question = Question(model, tuple(names), seconds, tuple(hints), endless, seed)
         super().__init__("accordant.modelcheck.background", question, self._keep)
 
     def _keep(self, answer: tuple[str, Execution | NotReached]) -> None:
@@ -99,15 +102,17 @@ def answers(question: Question) -> Iterator[tuple[str, Reachable | NotReached]]:
     from accordant.modelcheck.search import Search, SearchOptions
 
     deadline, all_cores = Deadline(question.seconds), Deadline(_ALL_CORES)
-    search = Search(question.model, SearchOptions(shorter=_AFTERWARDS), question.hints)
+    options = SearchOptions(shorter=_AFTERWARDS, seed=question.seed)
+    search = Search(question.model, options, question.hints)
     names, seconds, explicit = question.names, _FIRST_ROUND, 0.5
     while names:
         asked = [name for name in names if name not in search.exhausted]
         until = deadline.within(seconds)
-        if not explicit:
-            share = until.remaining * (_EXPLICIT if asked else 1)
-            if (found := search.sweep.first_violation(names, share)) is not None:
-                asked, until = [found.name], deadline.within(_FIRST_ROUND)
+        sweep, deep = _FIRST_SHARES if explicit else _SHARES if asked else _LAST_SHARES
+        share = until.remaining * deep
+        found = search.sweep.first_violation(names, until.remaining * sweep)
+        if (violated := found.name if found else search.look_deep(names, share)) is not None:
+            asked, until = [violated], deadline.within(_FIRST_ROUND)
         for name, answer in _round(search, asked, until, explicit):
             yield name, answer
             if isinstance(answer, Reachable):
@@ -133,7 +138,7 @@ def _round(
     weights = [_INVARIANT if name in invariants else 1.0 for name in names]
     for number, name in enumerate(names):
         share = deadline.remaining * weights[number] / sum(weights[number:])
-        yield name, search.find_violation(name, max(0.1, share), explicit)
+        yield name, search.find_violation(name, max(0.1, share), explicit, deep=0.0)
 
 
 def main() -> None:

@@ -101,6 +101,25 @@ def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[i
             yield rank, scope
 
 
+def deep_scopes(model: Model, needs: Sequence[Needs] = ()) -> Iterator[tuple[Scope, ...]]:
+    """Yield the instances of the deep search, each with smaller ones in case it is too large.
+
+    They have more ordered values than can be searched completely. First come three voters and two
+    nodes of other roles, then four voters, then three of everything.
+    """
+    voters = voters_of(model) & LEAST.by_name(model).keys()
+    most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
+    seen: set[Scope] = set()
+    for voting, others in ((3, 2), (4, 2), (3, 3)):
+        given = {name: voting for name in voters if not is_single(model, name)}
+        sizes = (Sizes(others, others, n, 3, link=max(3, burst(model))) for n in (6, 5, 4, 3))
+        named = dict.fromkeys(_enlarged(_named(model, own, given), most) for own in sizes)
+        for scope in with_parameters(model, next(iter(named))):
+            if scope not in seen:
+                seen.add(scope)
+                yield tuple(Scope(own, scope.parameters) for own in named)
+
+
 def with_fewer_voters(model: Model, scope: Scope) -> Iterator[Scope]:
     """Yield the instances with fewer voters than one has, and then itself.
 

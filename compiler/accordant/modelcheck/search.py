@@ -1,9 +1,10 @@
 """Bounded search for real executions that break a property.
 
 Random executions come first (`random_walks`), since they cost little. Then the native engine
-explores small instances (`explicit/reachability.py`). What is left, and everything where there is
-no C compiler, goes to bounded model checking (`bmc/driver.py`). A model with integers also goes
-there briefly before the exploration, which knows only small integers.
+explores small instances (`explicit/reachability.py`), and searches larger ones for deep violations
+(`explicit/deep.py`). What is left, and everything where there is no C compiler, goes to bounded
+model checking (`bmc/driver.py`). A model with integers also goes there briefly before the
+exploration, which knows only small integers.
 
 The first execution that a complete exploration finds is a shortest one of its instance. No single
 step can be removed from a random execution, which is shown only if the solver does not soon find
@@ -24,6 +25,7 @@ from accordant.model.system import Model
 from accordant.modelcheck.bmc.boolean_search import BooleanSearch
 from accordant.modelcheck.bmc.driver import BoundedSearch
 from accordant.modelcheck.enumeration import search_scopes, sweep_scopes, with_fewer_voters
+from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.needs import Needs, claim_needs
 from accordant.modelcheck.random_walks import Walks
@@ -46,6 +48,9 @@ _SHORTER_SECONDS = 4.0
 _EARLY_SECONDS = 2.0
 """How long Z3 looks for an execution with integers before the sweep."""
 
+_DEEP_SECONDS = 1.5
+"""With less time than this, the deep search would only compile."""
+
 _ENDS = "the only one found violates it only because a finite instance lacks further values or sets"
 
 
@@ -53,12 +58,14 @@ _ENDS = "the only one found violates it only because a finite instance lacks fur
 class SearchOptions:
     """How far a search goes: `seconds` for a question, `layers` at most.
 
-    `shorter`: seconds for each search for a shorter execution, if not the usual ones.
+    `shorter`: seconds for each search for a shorter execution, if not the usual ones. `seed`: of
+    the deep search.
     """
 
     seconds: float = 20.0
     layers: int = 16
     shorter: float | None = None
+    seed: int = 0
 
 
 class Search:
@@ -81,6 +88,7 @@ class Search:
         self.sweep = Sweep(
             simplified(model, claims(model)), tuple(sweep_scopes(model, self.scopes)), needs
         )
+        self._deep = DeepSearch(self.sweep.model, needs, self.options.seed)
         self._met: dict[str, Reachable | None] = {}
         self.exhausted: set[str | None] = set()
         """The claims for which only the sweep may have something left to search."""
@@ -106,15 +114,37 @@ class Search:
         for found in self.walks.violations(names, min(_FIRST_SECONDS, seconds)):
             self._met[found.name] = found
 
+    def look_deep(self, names: Collection[str], seconds: float) -> str | None:
+        """Search for a deep violation of some claims; return the one for which there is one.
+
+        `find_violation` then returns it or a shorter one. Nothing is searched if the sweep has
+        finished its instances. Invariants count only if no other claim is among the `names`.
+        """
+        if seconds < _DEEP_SECONDS or self.sweep.idle:
+            return None
+        invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
+        found = self._deep.violation([n for n in names if n not in invariants] or names, seconds)
+        if found is None:
+            return None
+        scope, execution = found
+        name, trace = execution.name, retimed(self.model, execution).trace
+        self._met[name] = self.walks.shortened(scope, trace.states[0], trace.steps, name)
+        return name
+
     def find_violation(
-        self, name: str | None = None, seconds: float | None = None, explicit: float = 0.5
+        self,
+        name: str | None = None,
+        seconds: float | None = None,
+        explicit: float = 0.5,
+        deep: float = 0.4,
     ) -> Reachable | NotReached:
         """Look for an execution that breaks the property or assertion `name`, or any if None.
 
         Random executions come first, and again where the solver has not come to its end in time, or
         where the protocol uses up the ordered values of the instances that it has looked at.
         `seconds` is the time for this question, if not what the options say, and `explicit` the
-        sweep's share of it. Raises `ReplayError` if the evaluator does not agree with the solver.
+        sweep's share of it; the deep search has the share `deep` of the rest. Raises `ReplayError`
+        if the evaluator does not agree with the solver.
         """
         deadline = Deadline(self.options.seconds if seconds is None else seconds)
         if name in self._met:
@@ -137,6 +167,10 @@ class Search:
             if met is not None and len(met.trace.steps) < len(nearest.trace.steps):
                 return met
             return nearest
+        if met is None:
+            names = tuple(claim_needs(self.model)) if name is None else (name,)
+            if (broken := self.look_deep(names, deadline.remaining * deep)) is not None:
+                met = self._rounded(self._met.pop(broken))
         if met is None and self.walks.grown:  # what the solver looks at may lack values
             met = self._rounded(self.walks.violation(name, deadline.remaining / 8))
         if met is None:

@@ -10,9 +10,8 @@ from importlib.resources import files
 
 from accordant.finite.structure import Structure
 from accordant.model.system import Action, Crashed, Model, Received, Recovered, Started
-from accordant.model.term import symbols_of
 from accordant.native.build import load
-from accordant.native.source import roaming_head, write_roaming
+from accordant.native.source import roaming_head, symbols_read, write_roaming
 from accordant.native.templates import load_actions
 
 
@@ -43,10 +42,7 @@ class Roamer:
 
     def _read_by(self, action: Action) -> bytes:
         """Return the bits that decide whether an action has a step that changes the state."""
-        terms = (action.guard, *(c.formula for c in action.contents))
-        symbols = action.changed.union(
-            *map(symbols_of, (*terms, *(u.value for u in action.updates)))
-        )
+        symbols = symbols_read(action)
         cells = (cells for symbol, cells in self.layout.cells.items() if symbol in symbols)
         bits = sum((1 << one.width * one.count) - 1 << one.start for one in cells)
         return bits.to_bytes(self.size, "little")

@@ -7,18 +7,30 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, reduce
 from importlib.resources import files
+from itertools import accumulate
 from math import prod
+from operator import or_
 from struct import iter_unpack
 
 from accordant.finite.integers import with_own_integers
 from accordant.finite.priority import Rivals
-from accordant.finite.ranges import collection_sorts
+from accordant.finite.ranges import collection_sorts, sorts_inside
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
-from accordant.model.sorts import IntegerSort
-from accordant.model.system import Forged, Model, Requested, TimedOut
+from accordant.model.sorts import IntegerSort, OpaqueSort, RoleSort
+from accordant.model.system import (
+    Action,
+    Crashed,
+    Forged,
+    Model,
+    Received,
+    Recovered,
+    Requested,
+    Started,
+    TimedOut,
+)
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
 from accordant.native.actions import Actions, Function
 from accordant.native.build import TooLarge
@@ -50,6 +62,9 @@ _INPUTS_WITH_LISTS = 1 << 16
 
 _RANGE = 1 << 30
 """Values of a range of lists or maps at most; each is an `int` in C."""
+
+_OPAQUE = -1
+"""How novelty.h knows a column of opaque values."""
 
 _LARGE = 30_000
 """Characters of actions and claims from which on they are written in two files."""
@@ -85,8 +100,78 @@ def write(
     """
     layout = Layout(model, start, kept, symmetric)
     if sparse is None:
-        most = _INPUTS_WITH_LISTS if layout.ranged else _INPUTS
-        sparse = layout.words > _DENSE and _inputs(model, layout) <= most
+        sparse = _is_sparse(layout)
+    elements = sum(map(layout.size, symmetric))
+    sizes = {"SYMMETRIC": int(bool(elements)), "ELEMENTS": elements}
+    sizes["ABOUT"] = max(ABOUT, most_elements(model, layout.start, symmetric))
+
+    def main(writer: Writer) -> str:
+        telling = _array("const u64 telling[FULL]", _words(layout, _telling(layout), sparse))
+        return "".join((telling, _symmetry(writer) if elements else "", *map(_text, _PARTS)))
+
+    return _checking(layout, claims, rivals, sparse, sizes, main)
+
+
+def write_novelty(model: Model, start: Structure, claims: Collection[str] | None) -> Program:
+    """Return the program of novelty.h for an instance. Raises `TooLarge`."""
+    roles = [d.sort for d in model.sorts_of(RoleSort)]
+    opaque = [d.sort for d in model.sorts_of(OpaqueSort)]
+    ordered = [sort for sort in model.orders if sort != model.positions]
+    inside = sorts_inside(model, *collection_sorts(model))
+    spread = [sort for sort in (*roles, *opaque, *ordered) if sort not in inside]
+    layout = Layout(model, start, None, spread)
+    *firsts, nodes = accumulate(map(layout.size, roles), initial=1)
+    about = dict(zip(roles, firsts, strict=True)) | dict.fromkeys(opaque, _OPAQUE)
+    about |= {sort: _OPAQUE - 1 - number for number, sort in enumerate(ordered)}
+    bits = {symbol: 1 << number % WORD for number, symbol in enumerate(layout.cells)}
+
+    def kind(action: Action) -> str:
+        """Return the symbols that it reads, the messages among them, and how rarely to take it."""
+        trigger = action.trigger
+        messages = (s for s in symbols_of(action.guard) if s.kind in ("sent", "pending"))
+        masks = (
+            reduce(or_, (bits.get(symbol, 0) for symbol in symbols), 0)
+            for symbols in (symbols_read(action), messages)
+        )
+        rarity = 0 if isinstance(trigger, Received | Started | Recovered) else 1
+        rarity += isinstance(trigger, Crashed)
+        return "{{{:#x}ull,{:#x}ull,{}}}".format(*masks, rarity)
+
+    main = (
+        _cell_table(layout, lambda sort: about.get(sort, 0))
+        + _array(
+            "const u8 arity[SYMBOLS]", (str(len(s.arguments) - s.unique) for s in layout.cells)
+        )
+        + "typedef struct{u64 reads,receives;u32 rarity;}Kind;\n"
+        + _array("const Kind kinds[ACTIONS]", map(kind, model.actions))
+        + _text("novelty.h")
+    )
+    sizes = {"SYMMETRIC": 0, "ELEMENTS": 0, "FEW": 0, "LISTED": 1, "NODES": nodes}
+    sizes["OPAQUE"] = _OPAQUE
+    return _checking(layout, claims, True, _is_sparse(layout), sizes, lambda writer: main)
+
+
+def symbols_read(action: Action) -> frozenset[Symbol]:
+    """Return the symbols that decide whether an action has a step that changes the state."""
+    terms = (action.guard, *(c.formula for c in action.contents))
+    return action.changed.union(*map(symbols_of, (*terms, *(u.value for u in action.updates))))
+
+
+def _is_sparse(layout: Layout) -> bool:
+    most = _INPUTS_WITH_LISTS if layout.ranged else _INPUTS
+    return layout.words > _DENSE and _inputs(layout.model, layout) <= most
+
+
+def _checking(
+    layout: Layout,
+    claims: Collection[str] | None,
+    rivals: bool | Rivals,
+    sparse: bool,
+    sizes: Mapping[str, int],
+    search: Callable[[Writer], str],
+) -> Program:
+    """Return a program with the actions, the claims and the initial state, and then a `search`."""
+    model = layout.model
     check_size(layout, sparse)
     formulas = {p.name: p.formula for p in model.properties if claims is None or p.name in claims}
     asserted = (a.name for action in model.actions for a in action.assertions)
@@ -98,9 +183,7 @@ def write(
     actions = Actions(writer, rivals or None, numbers)
     functions = _functions(model, actions)
     judge = _judge(writer, formulas, numbers)
-    elements = sum(map(layout.size, symmetric))
-    sizes = {"CLAIMS": len(names), "SYMMETRIC": int(bool(elements)), "ELEMENTS": elements}
-    sizes["ABOUT"] = max(ABOUT, most_elements(model, layout.start, symmetric))
+    sizes = {"CLAIMS": len(names), **sizes}
     if sparse:
         sizes |= {"SPARSE": 1, "FEW": 0}
     changed = [action.changed for action in model.actions]
@@ -113,9 +196,7 @@ def write(
             _array(
                 "const u64 first_state[FULL]", _words(layout, layout.pack(layout.start), sparse)
             ),
-            _array("const u64 telling[FULL]", _words(layout, _telling(layout), sparse)),
-            _symmetry(writer) if elements else "",
-            *map(_text, _PARTS),
+            search(writer),
         )
     )
     common = _common(writer, actions.takers)
@@ -325,14 +406,16 @@ def _symmetry(writer: Writer) -> str:
     layout, about, same_sort = writer.layout, writer.collections.about, ["0"]
     for sort, first in layout.first_elements.items():
         same_sort += [str(first)] * layout.size(sort)
+    return _array("const u8 same_sort[ELEMENTS+1]", same_sort) + _cell_table(layout, about)
+
+
+def _cell_table(layout: Layout, about: Callable[[Sort], int]) -> str:
+    """Return where the bits of each symbol lie, and a number for the sort of each column."""
     n = max([16, *(len(cells.sizes) + 1 for cells in layout.cells.values())])
     return (
         "typedef struct{u32 start,width,rows;u8 columns;"
-        f"u32 sizes[{n}],strides[{n}];short about[{n}];}}"
-        "Cells;\n"
-        + _array("const u8 same_sort[ELEMENTS+1]", same_sort)
-        + _array("const Cells cells[SYMBOLS]", (_cells(c, about) for c in layout.cells.values()))
-    )
+        f"u32 sizes[{n}],strides[{n}];short about[{n}];}}Cells;\n"
+    ) + _array("const Cells cells[SYMBOLS]", (_cells(c, about) for c in layout.cells.values()))
 
 
 def _cells(cells: Cells, about: Callable[[Sort], int]) -> str:

@@ -151,9 +151,10 @@ class _Verification:
     def search(self) -> Search:
         """What looks for executions."""
         from accordant.modelcheck.needs import counterexample_sizes
-        from accordant.modelcheck.search import Search
+        from accordant.modelcheck.search import Search, SearchOptions
 
-        return Search(self.model, hints=counterexample_sizes(self.model, self.answered.values()))
+        hints = counterexample_sizes(self.model, self.answered.values())
+        return Search(self.model, SearchOptions(seed=self.options.seed), hints)
 
     @cached_property
     def scenarios(self) -> tuple[ScenarioResult, ...]:

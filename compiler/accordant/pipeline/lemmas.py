@@ -246,7 +246,7 @@ def _verify_with_found(
         searching = min(usable, max(options.search_seconds, seconds if options.endless else 0))
         until = Deadline(min(time_left(), searching + _LEAST))  # for the search's last answers
         hints = counterexample_sizes(one.model, report.obligations)
-        with Beside(one.model, names, searching, hints, options.endless) as search:
+        with Beside(one.model, names, searching, hints, options.endless, options.seed) as search:
             open_ = {result.property.name for result in unproved}
             end = Deadline(seconds)
             for simplify in (True, False):  # the lemmas of a simplified model may not carry over

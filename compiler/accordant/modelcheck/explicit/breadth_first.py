@@ -230,7 +230,9 @@ class NativeVisit(Visit):
             steps, state = self._steps(self.engine.path(hit.print))
             if all(p.name != hit.claim for p in self.model.properties):
                 assert hit.action is not None
-                steps.append(self._failing(self.model.actions[hit.action], state, hit.claim))
+                steps.append(
+                    failing_step(self.model, self.model.actions[hit.action], state, hit.claim)
+                )
             yield hit.claim, steps
 
     def _steps(self, path: list[int]) -> tuple[list[Step], Structure]:
@@ -240,30 +242,34 @@ class NativeVisit(Visit):
         steps = []
         for wanted in path:
             number, bits = next(self.engine.successors(bits, wanted))
-            step, state = self._step(self.model.actions[number], state, bits)
+            step, state = step_to(layout, self._rivals, self.model.actions[number], state, bits)
             steps.append(step)
         return steps, state
 
-    def _step(self, action: Action, state: Structure, bits: int) -> tuple[Step, Structure]:
-        """Return the step of an action that leads to the state with these bits, and that state."""
-        evaluator, layout = machine(self.model), self.program.layout
-        for arguments in evaluator.enabled(action, state, {}):
-            after = evaluator.apply(action, state, arguments)
-            if (
-                layout.fits(after)
-                and layout.pack(after) == bits
-                and not self._rivals.take(state, action, arguments)
-            ):
-                return Step(action, dict(arguments)), after
-        raise ReplayError(f"the evaluator does not take a step of {action.name}")
 
-    def _failing(self, action: Action, state: Structure, claim: str) -> Step:
-        """Return a step of an action whose assertion fails in a state."""
-        for arguments in machine(self.model).enabled(action, state, {}):
-            step = Step(action, dict(arguments))
-            if claim in broken_assertions(state, step):
-                return step
-        raise ReplayError(f"{claim} does not fail in the evaluator")
+def step_to(
+    layout: Layout, rivals: Rivals, action: Action, state: Structure, bits: int
+) -> tuple[Step, Structure]:
+    """Return the step of an action that leads to the state with these bits, and that state."""
+    evaluator = machine(layout.model)
+    for arguments in evaluator.enabled(action, state, {}):
+        after = evaluator.apply(action, state, arguments)
+        if (
+            layout.fits(after)
+            and layout.pack(after) == bits
+            and not rivals.take(state, action, arguments)
+        ):
+            return Step(action, dict(arguments)), after
+    raise ReplayError(f"the evaluator does not take a step of {action.name}")
+
+
+def failing_step(model: Model, action: Action, state: Structure, claim: str) -> Step:
+    """Return a step of an action whose assertion fails in a state."""
+    for arguments in machine(model).enabled(action, state, {}):
+        step = Step(action, dict(arguments))
+        if claim in broken_assertions(state, step):
+            return step
+    raise ReplayError(f"{claim} does not fail in the evaluator")
 
 
 class EvaluatedVisit(Visit):

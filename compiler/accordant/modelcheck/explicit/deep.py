@@ -1,0 +1,152 @@
+"""The search for violations that are too deep for breadth-first search, in instances with room.
+
+It is a heuristic (see `native/novelty.h`): it finds executions, which are replayed like any other,
+and no verdict or bound depends on what it does not find.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from random import Random
+
+from msgspec import structs
+
+from accordant.deadline import Deadline, OutOfTime
+from accordant.finite.priority import Rivals
+from accordant.finite.structure import Structure
+from accordant.finite.timed import has_ticks
+from accordant.model.system import Model
+from accordant.modelcheck.enumeration import deep_scopes
+from accordant.modelcheck.explicit.breadth_first import failing_step, step_to
+from accordant.modelcheck.explicit.starts import begin
+from accordant.modelcheck.needs import Needs
+from accordant.modelcheck.replay import ReplayError, is_broken, replay, violations
+from accordant.modelcheck.scope import Scope
+from accordant.native.build import NoCompiler, TooLarge
+from accordant.native.novelty import Novelty, Violation
+from accordant.verdict import Reachable, Trace
+
+_STEPS = 150_000
+"""Steps of one search. Most depends on its random views, so many short ones beat a long one."""
+
+_LONG, _LONGER = 8, 4
+"""One of so many searches of an instance is so many times longer."""
+
+_SECONDS = 4.0
+"""Seconds of one search at most, during which it cannot be interrupted."""
+
+_HEAD_START = 2.5
+"""Seconds of search in the first instance before it is worth compiling a second."""
+
+_DOUBTS = 3
+"""After so many violations that only the end of an instance causes, a claim is dropped there."""
+
+
+@dataclass(slots=True)
+class _Instance:
+    """An initial state. `seconds`: the CPU time of its `searches`."""
+
+    scope: Scope
+    start: Structure
+    engine: Novelty
+    doubts: Counter[str]
+    searches: int = 0
+    seconds: float = 0.0
+
+
+class DeepSearch:
+    """The deep searches of one model. The n-th instance gets about 1/n of the first one's time."""
+
+    def __init__(self, model: Model, needs: Iterable[Needs] = (), seed: int = 0) -> None:
+        """`needs`: the sizes that the claims need."""
+        self.model = model
+        self._chance = Random(seed)
+        self._instances: list[_Instance] = []
+        self._claims: frozenset[str] = frozenset()
+        self._needs = tuple(needs)
+        self._plans: list[Sequence[Scope]] = []
+        self._waiting: list[tuple[Scope, Iterator[Structure]]] = []
+
+    def violation(self, names: Collection[str], seconds: float) -> tuple[Scope, Reachable] | None:
+        """Return an execution that violates one of some claims, with its instance.
+
+        Raises `ReplayError` if the evaluator disagrees with the compiled code.
+        """
+        deadline = Deadline(seconds)
+        if not self._claims.issuperset(names) and not has_ticks(self.model):
+            self._claims, self._instances, self._waiting = self._claims.union(names), [], []
+            self._plans = [*deep_scopes(self.model, self._needs)]
+        while deadline.remaining > 0 and (instance := self._next(names, deadline)):
+            instance.searches += 1
+            steps = _STEPS * (1 if instance.searches % _LONG else _LONGER)
+            begun, limit = time.thread_time(), min(_SECONDS, deadline.remaining)
+            found = instance.engine.search(_open(instance, names), self._chance, steps, limit)
+            instance.seconds += time.thread_time() - begun
+            if found is not None:
+                trace = self._trace(instance, found)
+                if is_broken(self.model, found.claim, trace):
+                    return instance.scope, Reachable(found.claim, trace, "")
+                instance.doubts[found.claim] += 1
+        return None
+
+    def _next(self, names: Collection[str], deadline: Deadline) -> _Instance | None:
+        """Return the instance whose turn it is, which may be a new one."""
+        ready = [instance for instance in self._instances if _open(instance, names)]
+        due = [(one.seconds + _HEAD_START) * n for n, one in enumerate(ready, 1)]
+        if not ready or min(due) > _HEAD_START * (len(ready) + 1):
+            try:
+                if (new := self._compile(deadline)) is not None:
+                    self._instances.append(new)
+                    return new
+            except OutOfTime:
+                return None
+            except NoCompiler:
+                self._plans, self._waiting = [], []
+        return ready[due.index(min(due))] if ready else None
+
+    def _compile(self, deadline: Deadline) -> _Instance | None:
+        """Compile the first initial state of each plan, and then further ones in rotation."""
+        while self._plans or self._waiting:
+            deadline.check()
+            if self._plans:
+                scope, *smaller = self._plans[0]
+                starts = self._starts(scope, deadline)
+                del self._plans[0]
+            else:
+                (scope, starts), smaller = self._waiting.pop(0), []
+            try:
+                if (start := next(starts, None)) is not None:
+                    engine = Novelty(self.model, start, self._claims)
+                    self._waiting.append((scope, starts))
+                    return _Instance(scope, start, engine, Counter())
+            except TooLarge:
+                self._plans[:0] = [smaller] if smaller else []
+        return None
+
+    def _starts(self, scope: Scope, deadline: Deadline) -> Iterator[Structure]:
+        """Return the initial states in random order, but those with most Byzantine nodes first."""
+        starts, _ = begin(self.model, scope, deadline=deadline)
+        self._chance.shuffle(starts)
+        faulty = [byzantine.faulty for byzantine in self.model.byzantine]
+        return iter(sorted(starts, key=lambda s: -sum(len(s.relations[f]) for f in faulty)))
+
+    def _trace(self, instance: _Instance, found: Violation) -> Trace:
+        """Return the execution as the evaluator takes it."""
+        model, state, steps = self.model, instance.start, []
+        layout, rivals = instance.engine.layout, Rivals(model)
+        for number, bits in found.steps:
+            step, state = step_to(layout, rivals, model.actions[number], state, bits)
+            steps.append(step)
+        if all(p.name != found.claim for p in model.properties):
+            steps.append(failing_step(model, model.actions[found.last], state, found.claim))
+        trace = replay(model, instance.start, steps)
+        if trace is None or found.claim not in violations(model, trace):
+            raise ReplayError("an execution to a violating state does not replay")
+        return structs.replace(trace, parameters=instance.scope.parameters)
+
+
+def _open(instance: _Instance, names: Collection[str]) -> list[str]:
+    return [name for name in names if instance.doubts[name] < _DOUBTS]

@@ -1,0 +1,147 @@
+"""An instance, compiled for the search for deep violations that novelty.h describes."""
+
+from __future__ import annotations
+
+import ctypes
+import time
+from collections.abc import Collection
+from dataclasses import dataclass
+from random import Random
+
+from accordant.finite.structure import Structure
+from accordant.model.system import Model
+from accordant.model.term import symbols_of
+from accordant.native.build import load
+from accordant.native.layout import WORD
+from accordant.native.source import write_novelty
+
+_PARTITIONS, _VIEWS, _FINE = 4, 16, 5
+"""As in novelty.h."""
+
+_OF_A_CLAIM = 0.7
+"""The chance that a partition has a variable that one of the claims mentions."""
+
+_SECOND = 0.2
+"""The chance that it has two arbitrary variables and not one."""
+
+_LONGEST = 250
+"""Steps from the initial state at most."""
+
+_FAILURES, _SHORTENING_SECONDS = 3, 2.0
+"""The search for shorter executions ends after so many failed attempts, or seconds."""
+
+
+@dataclass(frozen=True, slots=True)
+class Violation:
+    """The `steps` to a violation of a claim: the number of each action, and the bits after it.
+
+    If the claim is an assertion, it fails in a further step of the action `last`.
+    """
+
+    claim: str
+    steps: tuple[tuple[int, int], ...]
+    last: int
+
+
+class Novelty:
+    """One compiled instance. It holds no memory between searches."""
+
+    def __init__(self, model: Model, start: Structure, claims: Collection[str] | None) -> None:
+        """Compile the instance with some claims, or all. Raises `NoCompiler`."""
+        program = write_novelty(model, start, claims)
+        self.layout, self._claims = program.layout, program.claims
+        self._library = load(program.files)
+        numbers = {symbol: number for number, symbol in enumerate(self.layout.cells)}
+        formulas = [(p.name, p.formula) for p in model.properties]
+        formulas += [(a.name, a.formula) for action in model.actions for a in action.assertions]
+        self._mentioned = [
+            (name, sorted(numbers[s] for s in symbols_of(formula) if s in numbers))
+            for name, formula in formulas
+        ]
+        # Nearly every execution has its own set of messages, so those make poor views.
+        self._variables = [n for s, n in numbers.items() if s.kind not in ("sent", "pending")]
+
+    def search(
+        self, claims: Collection[str], chance: Random, steps: int, seconds: float
+    ) -> Violation | None:
+        """Search with random views, for so many steps or seconds at most.
+
+        Views that have led to a violation suit it, so they are used again to find shorter ones.
+        """
+        views = self._views(claims, chance)
+        # Of a variable with ordered keys they show all rows, or only two, such as a log's start.
+        visible = int.from_bytes(bytes(chance.choice((0x01, 0xFF)) for _ in range(8)), "little")
+        until = time.monotonic() + seconds
+
+        def attempt(names: Collection[str], longest: int) -> Violation | None:
+            seed, left = chance.getrandbits(64), until - time.monotonic()
+            return self._run(seed, views, visible, names, longest, steps, left)
+
+        best, failures = attempt(claims, _LONGEST), 0
+        until = time.monotonic() + _SHORTENING_SECONDS
+        while best is not None and best.steps and failures < _FAILURES and time.monotonic() < until:
+            shorter = attempt((best.claim,), len(best.steps) * 4 // 5)
+            best, failures = shorter or best, failures + (shorter is None)
+        return best
+
+    def _run(
+        self,
+        seed: int,
+        views: list[int],
+        visible: int,
+        claims: Collection[str],
+        longest: int,
+        steps: int,
+        seconds: float,
+    ) -> Violation | None:
+        asked = sum(1 << number for number, name in enumerate(self._claims) if name in claims)
+        words = range(len(self._claims) // WORD + 2)
+        library, long = self._library, ctypes.c_uint64
+        try:
+            number = library.search(
+                long(seed),
+                (ctypes.c_uint32 * (_VIEWS * _FINE))(*views),
+                long(visible),
+                (long * len(words))(*(asked >> WORD * word & (1 << WORD) - 1 for word in words)),
+                longest,
+                long(steps),
+                ctypes.c_double(seconds),
+            )
+            if number < 0:
+                return None
+            path = tuple(map(self._step, range(1, library.depth() + 1)))
+            return Violation(self._claims[number], path, library.last_action())
+        finally:
+            library.end()
+
+    def _views(self, claims: Collection[str], chance: Random) -> list[int]:
+        """Return the numbers of the symbols of all views, one view after the other."""
+        none = len(self.layout.cells)
+        variables = self._variables or [none]
+        mentioned = [own for name, own in self._mentioned if name in claims and own] or [[none]]
+
+        def maybe(probability: float, among: list[int]) -> int:
+            return chance.choice(among) if chance.random() < probability else none
+
+        partitions = [
+            (
+                maybe(_OF_A_CLAIM, chance.choice(mentioned)),
+                chance.choice(variables),
+                maybe(_SECOND, variables),
+            )
+            for _ in range(_PARTITIONS)
+        ]
+        return [
+            symbol
+            for view in range(_VIEWS)
+            for symbol in (
+                *partitions[view % _PARTITIONS],
+                chance.choice(variables),
+                maybe(0.5, variables),
+            )
+        ]
+
+    def _step(self, number: int) -> tuple[int, int]:
+        state = (ctypes.c_uint64 * self.layout.words)()
+        action = self._library.state_after(number, state)
+        return action, int.from_bytes(bytes(state), "little")
