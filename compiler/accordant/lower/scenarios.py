@@ -108,6 +108,7 @@ def lower_scenario(
         expectation if isinstance(expectation, str) else scope.formula(expectation),
         scenario.span,
         scenario.end,
+        tuple((scope.columns(read)[0], scope.columns(to)[0]) for read, to in scenario.constants),
     )
 
 

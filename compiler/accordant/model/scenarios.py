@@ -45,6 +45,7 @@ class Scenario(Placed, frozen=True):
     `nodes` are all nodes that there are. `values` are found on the way, and different from each
     other; each has the columns of one name. `expectation` is a formula over both of which the last
     state is to be a model, or the name of a property that is to be false there.
+    `constants`: applications of constants to nodes, each with a literal or a node as its value.
     """
 
     name: str
@@ -55,3 +56,4 @@ class Scenario(Placed, frozen=True):
     expectation: Term | str
     span: Span | None = None
     end: Span | None = None  # the place of the expectation
+    constants: tuple[tuple[Term, Term], ...] = ()

@@ -166,6 +166,7 @@ def _scenario(scenario: Scenario) -> Iterator[str]:
     yield f"scenario {scenario.name}"
     settings = [f"{node.name}: {node.sort}" for node in scenario.nodes]
     settings += [f"{name} = {value}" for name, value in scenario.parameters]
+    settings += [f"{show_term(read)} = {show_term(value)}" for read, value in scenario.constants]
     yield f"    with {', '.join(settings)}"
     for step in scenario.steps:
         match step:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from itertools import combinations, islice, product
 from math import prod
+from typing import TypeAlias
 
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
@@ -31,6 +32,8 @@ from accordant.modelcheck.shared_constants import (
 _CONSTANTS = 16
 """How many meanings of the constants of roles are gone through."""
 
+Fixed: TypeAlias = Mapping[Symbol, Mapping[Row, Value]]
+
 
 def starts(
     model: Model,
@@ -39,17 +42,19 @@ def starts(
     owners: Mapping[Sort, Mapping[Value, Value]] | None = None,
     faulty: Mapping[Symbol, Collection[Row]] | None = None,
     deadline: Deadline | None = None,
+    fixed: Mapping[Symbol, Mapping[Row, Value]] = {},
 ) -> Iterator[Structure]:
     """Yield the initial states of an instance, one for each meaning of the roles' constants.
 
     `carriers`: of all sorts but quorums. `owners`: see `rigid_structure`. `faulty`: by the relation
     that says so, the faulty nodes; if not given, they are any that the spec allows, and values of
-    shared constants that differ only in the names of nodes count once.
+    shared constants that differ only in the names of nodes count once. `fixed`: the values of
+    some rows of constants; it needs `faulty` to be given, since it tells nodes apart.
     Raises `OutOfTime` if the solver has not found constants by the `deadline`.
     """
     given, assumed = _given(model, carriers), _assumed(model)
     limit = _limit(model, carriers, faulty)
-    for meaning in _meanings_of_all(model, carriers, parameters, faulty, deadline)[:limit]:
+    for meaning in _meanings_of_all(model, carriers, parameters, faulty, deadline, fixed)[:limit]:
         rigid = rigid_structure(
             model, given, parameters=parameters, owners=owners, constants=meaning
         )
@@ -94,6 +99,7 @@ def are_all(
     parameters: Mapping[str, int],
     faulty: Mapping[Symbol, Collection[Row]] | None = None,
     deadline: Deadline | None = None,
+    fixed: Mapping[Symbol, Mapping[Row, Value]] = {},
 ) -> bool:
     """Whether `starts` yields every initial state there is."""
     owners = set(model.owners.values())
@@ -101,8 +107,11 @@ def are_all(
     if any(symbols & owners for symbols in assumed):
         return False  # who owns what was chosen before
     if any(INT in symbol.arguments for symbol in constants(model)):  # the solver tries few keys
-        return prod(map(len, _choices(model, carriers, parameters, faulty).values())) <= _CONSTANTS
-    meanings = _meanings_of_all(model, carriers, parameters, faulty, deadline)
+        return (
+            prod(map(len, _choices(model, carriers, parameters, faulty, fixed).values()))
+            <= _CONSTANTS
+        )
+    meanings = _meanings_of_all(model, carriers, parameters, faulty, deadline, fixed)
     return len(meanings) <= _limit(model, carriers, faulty)
 
 
@@ -112,15 +121,16 @@ def _meanings_of_all(
     parameters: Mapping[str, int],
     faulty: Mapping[Symbol, Collection[Row]] | None,
     deadline: Deadline | None,
+    fixed: Fixed,
 ) -> list[dict[Symbol, Meaning]]:
     """Return what the constants may mean together, up to one more way than is gone through.
 
     Where something is assumed of them and there are more ways, those that meet it are searched for.
     """
     if has_shared(model) and can_list(model, carriers):
-        allowed = _allowed(model, carriers, parameters, faulty, deadline or Deadline(None))
+        allowed = _allowed(model, carriers, parameters, faulty, deadline or Deadline(None), fixed)
         return list(islice(allowed, _limit(model, carriers, faulty) + 1))
-    choices = _choices(model, carriers, parameters, faulty)
+    choices = _choices(model, carriers, parameters, faulty, fixed)
     each = islice(product(*choices.values()), _CONSTANTS + 1)
     found = [dict(zip(choices, chosen, strict=True)) for chosen in each]
     searched = has_shared(model) or any(axiom.origin == "assumption" for axiom in model.axioms)
@@ -128,7 +138,18 @@ def _meanings_of_all(
         return found
     given = {symbol: frozenset(rows) for symbol, rows in (faulty or {}).items()}
     meanings = assumed_constants(model, carriers, parameters, deadline)
-    return [meaning | given for meaning in islice(meanings, _CONSTANTS + 1)]
+    return [_with_fixed(meaning, fixed) | given for meaning in islice(meanings, _CONSTANTS + 1)]
+
+
+def _with_fixed(meanings: Mapping[Symbol, Meaning], fixed: Fixed) -> dict[Symbol, Meaning]:
+    """Return meanings with some rows overwritten. They may no longer meet the assumptions."""
+    found = dict(meanings)
+    for symbol, rows in fixed.items():
+        if isinstance(old := found[symbol], Mapping):
+            found[symbol] = {**old, **rows}
+        else:
+            found[symbol] = old.difference(rows).union(row for row in rows if rows[row])
+    return found
 
 
 def _allowed(
@@ -137,9 +158,10 @@ def _allowed(
     parameters: Mapping[str, int],
     faulty: Mapping[Symbol, Collection[Row]] | None,
     deadline: Deadline,
+    fixed: Fixed,
 ) -> Iterator[dict[Symbol, Meaning]]:
     """Yield the meanings that meet the assumptions, in a model whose constants can be listed."""
-    choices = _choices(model, carriers, parameters, faulty, most=None)
+    choices = _choices(model, carriers, parameters, faulty, fixed, most=None)
     first = {symbol: meanings[0] for symbol, meanings in choices.items()}
     rigid = rigid_structure(model, _given(model, carriers), parameters=parameters, constants=first)
     assumed = _assumed(model)
@@ -160,10 +182,11 @@ def _choices(
     carriers: Mapping[Sort, Sequence[Value]],
     parameters: Mapping[str, int],
     faulty: Mapping[Symbol, Collection[Row]] | None,
+    fixed: Fixed,
     most: int | None = _CONSTANTS + 1,
 ) -> dict[Symbol, list[Meaning]]:
     """Return what each constant may mean, by default up to one more than are gone through."""
-    meanings = {symbol: _meanings(symbol, carriers) for symbol in constants(model)}
+    meanings = {s: _meanings(s, carriers, fixed.get(s, {})) for s in constants(model)}
     for byzantine in model.byzantine:
         symbol = byzantine.faulty
         allowed = _faulty(model, byzantine, carriers, parameters)
@@ -185,7 +208,9 @@ def _faulty(
             yield from (frozenset((n,) for n in chosen) for chosen in combinations(nodes, size))
 
 
-def _meanings(symbol: Symbol, carriers: Mapping[Sort, Sequence[Value]]) -> Iterator[Meaning]:
+def _meanings(
+    symbol: Symbol, carriers: Mapping[Sort, Sequence[Value]], fixed: Mapping[Row, Value]
+) -> Iterator[Meaning]:
     if symbol.kind == "start":  # of a clock; see `_with_offsets`
         yield {(node,): 0 for node in carriers[symbol.arguments[0]]}
         return
@@ -199,7 +224,7 @@ def _meanings(symbol: Symbol, carriers: Mapping[Sort, Sequence[Value]]) -> Itera
         )
 
     rows = list(product(*((*some(s), *(other * (s == INT))) for s in symbol.arguments)))
-    for values in product(some(symbol.result), repeat=len(rows)):
+    for values in product(*((fixed[r],) if r in fixed else some(symbol.result) for r in rows)):
         if symbol.result == BOOL:
             yield frozenset(row for row, value in zip(rows, values, strict=True) if value)
         else:

@@ -7,11 +7,12 @@ from itertools import combinations
 from math import comb
 from typing import assert_never
 
+from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import integer_range
 from accordant.finite.links import burst
 from accordant.finite.naming import element_names
 from accordant.finite.ranges import shape_rows, shape_size, with_ranges
-from accordant.finite.structure import Row, Value
+from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import Flat, leaves
 from accordant.model.sorts import (
     EnumSort,
@@ -32,7 +33,7 @@ from accordant.model.system import (
     Scenario,
     Started,
 )
-from accordant.model.term import BOOL, INT, Sort, Term, Var, symbols_of
+from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, symbols_of
 
 _CAPACITY = 3
 """For how many steps the links have room at first."""
@@ -86,11 +87,24 @@ def instance(
 
 def _terms(scenario: Scenario) -> Iterator[Term]:
     """Yield the terms that a scenario states."""
+    yield from (value for _, value in scenario.constants)
     for step in scenario.steps:
         if isinstance(step, GivenStep):
             yield from (c for field in step.fields for c in field.columns if c is not None)
     if not isinstance(scenario.expectation, str):
         yield scenario.expectation
+
+
+def fixed_constants(scenario: Scenario) -> dict[Symbol, dict[Row, Value]]:
+    """Return the values that a scenario gives to constants of its nodes."""
+    nodes: dict[Var, Value] = {node: node.name for node in scenario.nodes}
+    nothing = Structure({}, {}, {})
+    found: dict[Symbol, dict[Row, Value]] = {}
+    for read, value in scenario.constants:
+        assert isinstance(read, Apply)
+        row = tuple(evaluate(argument, nothing, nodes) for argument in read.arguments)
+        found.setdefault(read.symbol, {})[row] = evaluate(value, nothing, nodes)
+    return found
 
 
 def known_from_the_start(model: Model, scenario: Scenario) -> tuple[Var, ...]:

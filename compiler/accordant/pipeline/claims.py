@@ -75,6 +75,12 @@ _BESIDE_SECONDS = 1.5
 """Once one claim is refuted the others that fail are looked at for so long in all: there is
 a bug to fix, after which they may be proved. Mere dependents of a failed claim get no time."""
 
+_SCENARIO_SHARE = 1 / 3
+"""Of the time that is left, so much may go into one scenario while a claim is not proved."""
+
+FIRST_SCENARIO_SECONDS = 10.0
+"""And at most so long if this is only the quick search before inference."""
+
 _FIRST_LOOK = 2.0
 """Seconds for a counterexample to what the first attempt leaves open, before the solver gets more.
 Where one is not found the others wait until after that, since there may be proofs."""
@@ -162,12 +168,17 @@ class _Verification:
         from accordant.modelcheck.scenarios.search import decide
 
         found, only = [], self.options.only
+        unproved = self.options.search and _unproved(self.answered.values())
         for scenario in self.model.scenarios:
             if not only or scenario.name in only or scenario.expectation in only:
                 self.progress(0, 1, f"checking scenario {scenario.name}")
-                # The search for a violation comes later, and may succeed where this one does not.
-                share = 0.5 if isinstance(scenario.expectation, str) else 1.0
-                seconds = min(self.options.search_seconds, self.left * share)
+                seconds = min(self.options.search_seconds, self.left)
+                if unproved:  # searches and inference come later, and need time too
+                    seconds = min(seconds, self.left * _SCENARIO_SHARE)
+                    if self.options.claim_search_seconds < self.options.search_seconds:
+                        seconds = min(seconds, FIRST_SCENARIO_SECONDS)
+                elif scenario is not self.model.scenarios[-1]:
+                    seconds = min(seconds, self.left / 2)
                 found.append(decide(self.model, scenario, seconds))
                 confirmed(self.model, found[-1].verdict)
         return tuple(found)

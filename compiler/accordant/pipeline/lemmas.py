@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING
 
@@ -32,7 +33,7 @@ from accordant.model.system import Model
 from accordant.modelcheck.background import Beside
 from accordant.modelcheck.confirm import confirm_step, confirmed
 from accordant.modelcheck.needs import counterexample_sizes
-from accordant.pipeline.claims import Progress, VerifyOptions, verify
+from accordant.pipeline.claims import FIRST_SCENARIO_SECONDS, Progress, VerifyOptions, verify
 from accordant.pipeline.linearizable import Tell, with_objects
 from accordant.pipeline.time_limit import report_in_time
 from accordant.verdict import (
@@ -72,6 +73,9 @@ _SEED_STEP = 100_000
 
 _FIRST_SEARCH = 2.0
 """Seconds for which executions are looked for before invariants are, for all properties."""
+
+_SCENARIO_SHARE = 0.25
+"""The share of inference's time for undecided scenarios that expect a violation."""
 
 _LEAST = 1.0
 """Seconds without which the search for invariants does not begin."""
@@ -249,9 +253,12 @@ def _verify_with_found(
         with Beside(one.model, names, searching, hints, options.endless, options.seed) as search:
             open_ = {result.property.name for result in unproved}
             end = Deadline(seconds)
-            for simplify in (True, False):  # the lemmas of a simplified model may not carry over
-                left = seconds if simplify else end.remaining
-                found = _attempts(one, options, search, progress, left, open_, simplify)
+            share = min(options.search_seconds, seconds * _SCENARIO_SHARE)
+            report = _with_scenarios_again(report, search, progress, share)
+            found = None
+            # The lemmas of a simplified model may not carry over.
+            for simplify in () if report.status == "refuted" else (True, False):
+                found = _attempts(one, options, search, progress, end.remaining, open_, simplify)
                 if found is not None and (found.complete or open_ <= {*found.proved}):
                     complete = _verify_with(one, found.invariants, options, progress)
                     if _is_proved(complete):
@@ -270,6 +277,29 @@ def _verify_with_found(
     if report.status == "refuted":
         inferred = Inferred(notes=postponed_notes(report) if seconds >= _LEAST else ())
     return _report_rest(structs.replace(report, inferred=inferred), on_verdict, waiting.reported)
+
+
+def _with_scenarios_again(
+    report: Report, search: Beside, progress: Progress, seconds: float
+) -> Report:
+    """Give more time to undecided scenarios that expect the violation of an open claim."""
+    from accordant.modelcheck.scenarios.search import decide, is_late
+
+    deadline, results = Deadline(seconds), list(report.scenarios)
+    open_ = {result.property.name for result in report.properties if result.status == "unknown"}
+    late = [i for i, r in enumerate(results) if r.scenario.expectation in open_ and is_late(r)]
+    for done, i in enumerate(late):
+        scenario, share = results[i].scenario, deadline.remaining / (len(late) - done)
+        if share <= FIRST_SCENARIO_SECONDS:
+            continue
+        progress(0, 1, f"checking scenario {scenario.name}")
+        results[i] = (
+            unless(search.found, partial(decide, report.model, scenario, share)) or results[i]
+        )
+        if isinstance(verdict := results[i].verdict, Reachable):
+            report = _with_answers(report, {verdict.name: verdict})
+            break
+    return structs.replace(report, scenarios=tuple(results))
 
 
 def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: Progress) -> Report:

@@ -796,10 +796,20 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     ) -> tree.ScenarioDeclaration:
         return tree.ScenarioDeclaration(name, _known(items), doc, self._span(meta))
 
-    def instance(self, meta: Meta, *parts: tree.Binder | tuple[tree.Name, int]) -> tree.Instance:
+    def instance(
+        self, meta: Meta, *parts: tree.Binder | tuple[tree.Name, int] | tree.ConstantValue
+    ) -> tree.Instance:
         nodes = tuple(part for part in parts if isinstance(part, tree.Binder))
         parameters = tuple(part for part in parts if isinstance(part, tuple))
-        return tree.Instance(nodes, parameters, self._span(meta))
+        constants = tuple(part for part in parts if isinstance(part, tree.ConstantValue))
+        return tree.Instance(nodes, parameters, self._span(meta), constants)
+
+    def constant_value(
+        self, meta: Meta, node: tree.Name, name: tree.Name, value: tree.Expression
+    ) -> tree.ConstantValue:
+        subject = tree.NameExpression(node, node.span)
+        constant = tree.FieldExpression(subject, name, node.span.to(name.span))
+        return tree.ConstantValue(constant, value, self._span(meta))
 
     def parameter_value(self, meta: Meta, name: tree.Name, digits: Token) -> tuple[tree.Name, int]:
         return name, int(digits)

@@ -908,12 +908,21 @@ class RoleDeclaration(Struct, frozen=True):
 # --- scenarios -------------------------------------------------------------------------
 
 
+class ConstantValue(Struct, frozen=True):
+    """`a.limit = 5` after `with`: the value of a node's constant."""
+
+    constant: FieldExpression
+    value: Expression
+    span: Span
+
+
 class Instance(Struct, frozen=True):
-    """`with a, b: Role, q = 2`: nodes, and values of parameters."""
+    """`with a, b: Role, q = 2, a.limit = 5`: nodes, and values of parameters and constants."""
 
     nodes: tuple[Binder, ...]
     parameters: tuple[tuple[Name, int], ...]
     span: Span
+    constants: tuple[ConstantValue, ...] = ()
 
 
 class GivenStep(Struct, frozen=True):

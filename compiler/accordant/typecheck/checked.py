@@ -1503,6 +1503,7 @@ class Scenario(Placed, frozen=True):
     """`scenario name`: `nodes` are all there are, `values` what its other names stand for.
 
     `expectation` is a formula over both, or the name of the property that is to be violated.
+    `constants` are those of nodes that it sets, each with a literal or a node.
     """
 
     name: str
@@ -1514,6 +1515,7 @@ class Scenario(Placed, frozen=True):
     doc: str | None
     span: Span  # of the name
     end: Span  # of the expectation
+    constants: tuple[tuple[Read, Expression], ...] = ()
 
 
 class Protocol(Placed, frozen=True):

@@ -33,6 +33,8 @@ from accordant.typecheck.types import (
 )
 from accordant.typecheck.walk import everything
 
+_LITERALS = (checked.IntValue, checked.BoolValue, checked.EnumValue, checked.Local)
+
 
 def scenario(symbols: Symbols, declaration: tree.ScenarioDeclaration) -> checked.Scenario | None:
     """Return a scenario; None if it lacks what it can't be without."""
@@ -60,6 +62,7 @@ class _ScenarioCheck:
                 self._take_part(binder)
         parameters = self._parameters(instances)
         self._complete()
+        constants = self._constants(instances)
         steps: list[checked.GivenStep | checked.OpenSteps] = []
         for item in items:
             match item:
@@ -86,6 +89,7 @@ class _ScenarioCheck:
             self.declaration.doc,
             self.declaration.name.span,
             self.declaration.items[-1].span,
+            constants,
         )
 
     def _error(
@@ -131,6 +135,36 @@ class _ScenarioCheck:
                     (Label(declaration.name.span, "declared here"),),
                 )
         return tuple((name, given.get(name, 0)) for name in declared)
+
+    def _constants(
+        self, instances: list[tree.Instance]
+    ) -> tuple[tuple[checked.Read, checked.Expression], ...]:
+        found: dict[tuple[int, str], tuple[checked.Read, checked.Expression]] = {}
+        for item in (item for instance in instances for item in instance.constants):
+            read, written = self.place.infer(item.constant), item.constant.span
+            if broken(read.type):
+                continue
+            if not (
+                isinstance(read, checked.Read)
+                and isinstance(read.node, checked.Local)
+                and read.variable.kind == "const"
+            ):
+                help_ = "`with` sets only what a role declares with `const`"
+                self._error(f"`{written.text}` is not a constant of a node", written, help_)
+                continue
+            value = self.place.check(item.value, read.type)
+            key = read.node.binding.number, read.variable.name
+            if key in found:
+                self._error(f"`{written.text}` has a value already", written, "remove one of them")
+            elif isinstance(value, _LITERALS):
+                found[key] = read, value
+            elif not broken(value.type):
+                self._error(
+                    "`with` sets a constant to an integer, a Boolean, an enum's value or a node",
+                    item.value.span,
+                    f"add `{item.span.text}` to `expect` instead",
+                )
+        return tuple(found.values())
 
     def _complete(self) -> None:
         """Report roles without nodes. The node of a single role is there under the role's name."""

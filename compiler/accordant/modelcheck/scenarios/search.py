@@ -45,7 +45,7 @@ from accordant.model.term import Sort, Term, conjuncts, free_variables, negation
 from accordant.model.text import show_condition, show_term
 from accordant.modelcheck.headroom import Room
 from accordant.modelcheck.initial_states import Keys, are_all, starts
-from accordant.modelcheck.instance import has_all_sets, instance, owners
+from accordant.modelcheck.instance import fixed_constants, has_all_sets, instance, owners
 from accordant.modelcheck.scenarios.native import seek
 from accordant.modelcheck.scenarios.stages import Stage, Stages
 from accordant.modelcheck.scope import Scope, quorum_sets
@@ -58,6 +58,8 @@ _FURTHER = ((0, 0), (2, 0), (2, 2), (6, 6), (16, 16))
 
 The second number is that of counters. With them states grow fastest.
 """
+
+_LATE = "out of time"
 
 _AGAIN = 5_000
 """Stages that the evaluator visits in each instance but the first."""
@@ -82,6 +84,11 @@ def decide(model: Model, scenario: Scenario, seconds: float) -> ScenarioResult:
     if plain is not None and isinstance(verdict, Reachable):
         verdict = retimed(model, verdict)
     return ScenarioResult(scenario, verdict)
+
+
+def is_late(result: ScenarioResult) -> bool:
+    """Whether more time may decide a scenario."""
+    return isinstance(result.verdict, Unknown) and result.verdict.reason.startswith(_LATE)
 
 
 def _expected(model: Model, scenario: Scenario) -> Term:
@@ -170,7 +177,7 @@ class _Search:
         if compiler() is None and not has_ticks(self.model):
             faster += ", or with a C compiler: `pip install ziglang`"
         tried = f"none with up to {self.opened} open steps, {self.words}{reached}"
-        return Unknown(f"out of time; {tried}; {faster}")
+        return Unknown(f"{_LATE}; {tried}; {faster}")
 
     def _within(self, carriers: Mapping[Sort, Sequence[Value]]) -> Reachable | Impossible | Unknown:
         """Search one instance. Raises `OutOfTime`."""
@@ -184,8 +191,8 @@ class _Search:
         self.cramped = self.ordered if self.stages.room is None else not self.stages.room.known
         parameters = dict(scope.parameters)
         faulty = {b.faulty: frozenset(self._forgers(b.role)) for b in self.model.byzantine}
-        owned = owners(self.model, carriers)
-        for start in starts(self.model, carriers, parameters, owned, faulty, self.deadline):
+        owned, fixed = owners(self.model, carriers), fixed_constants(self.scenario)
+        for start in starts(self.model, carriers, parameters, owned, faulty, self.deadline, fixed):
             found = self._from(start)
             if found is not None:
                 trace = structs.replace(
@@ -201,9 +208,10 @@ class _Search:
         span, reason = self._obstacle(self.furthest)
         doubts = list(self._doubts(carriers))
         computed = computed_sorts(self.model)
-        fixed = (symbol for symbol in constants(self.model) if symbol.kind != "start")
-        unbounded = any(computed & {*s.arguments, s.result} for s in fixed)
-        if unbounded or not are_all(self.model, carriers, parameters, faulty, self.deadline):
+        settled = {s for s, rows in fixed.items() if len(rows) == len(carriers[s.arguments[0]])}
+        free = (s for s in constants(self.model) if s.kind != "start" and s not in settled)
+        unbounded = any(computed & {*s.arguments, s.result} for s in free)
+        if unbounded or not are_all(self.model, carriers, parameters, faulty, self.deadline, fixed):
             doubts.append("other constants")
         if not doubts:
             return Impossible(span, reason, f"no such execution {words}")
