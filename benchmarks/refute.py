@@ -1,10 +1,14 @@
 """How long plain `verify` takes to refute a broken spec, and `explore` with the best `--size`.
 
     python -m benchmarks.refute [NAME …]
+    python -m benchmarks.refute --flawed [NAME …]
 
 The best size is the smallest instance that has a violation: with one element less of any sort there
 is none. Each command starts with an empty cache. The aim for `verify` is five times as long as that
 search, or ten seconds. CPU time includes all processes and the C compiler.
+
+With `--flawed`, plain `verify` gets each spec of specs/flawed without its scenarios, and with three
+seeds the textbook Raft that commits entries of older terms. The aim is 30 seconds for each.
 """
 
 from __future__ import annotations
@@ -12,6 +16,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -31,6 +36,9 @@ BEST = {
     "raft_membership_broken_plain": "Server=4,Term=4,Index=2",
 }
 TIMES, SECONDS = 5, 10.0
+
+SPECS = Path(__file__).parents[1] / "specs"
+TEXTBOOK, SEEDS, FLAWED_SECONDS = "textbook_raft", 3, 30.0
 
 
 class Run(NamedTuple):
@@ -57,13 +65,49 @@ def run(*arguments: str) -> Run:
     return Run((report[0] if isinstance(report, list) else report)["status"], wall, cpu)
 
 
+def without_scenarios(text: str) -> str:
+    """Return a spec without its scenarios."""
+    return re.sub(r"^scenario .*\n(?:[ \t].*\n?|\n)*", "", text, flags=re.MULTILINE)
+
+
+def flawed_specs() -> dict[str, str]:
+    """Return the texts for `--flawed`, by name."""
+    found = {path.stem: path.read_text("utf-8") for path in sorted(SPECS.glob("flawed/*.accord"))}
+    textbook = (SPECS / "tutorial" / f"{TEXTBOOK}.accord").read_text("utf-8")
+    before, after = textbook.split(" and log[index].term = current_term")
+    found[TEXTBOOK] = before + after
+    return {name: without_scenarios(text) for name, text in found.items()}
+
+
+def run_flawed(specs: dict[str, str]) -> bool:
+    """Print a row for each spec and seed; return whether all are refuted."""
+    print(f"{'seconds (CPU seconds)':42}{'seed':>4}{'verify':>16}")
+    refuted = True
+    with tempfile.TemporaryDirectory() as folder:
+        for name, text in specs.items():
+            path = Path(folder) / f"{name}.accord"
+            path.write_text(text, "utf-8")
+            for seed in range(SEEDS if name == TEXTBOOK else 1):
+                one = run("verify", str(path), "--seed", str(seed))
+                note = "" if one.wall <= FLAWED_SECONDS else "  slower than the aim"
+                if one.status != "refuted":
+                    refuted, note = False, f"  {one.status}"
+                print(f"{name:42}{seed:4}{f'{one.wall:.1f} ({one.cpu:.1f})':>16}{note}", flush=True)
+    return refuted
+
+
 def main() -> int:
     """Print a row for each spec; fail if one is not refuted."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(BEST))
-    names = parser.parse_args().names or [*BEST]
-    if unknown := [name for name in names if name not in BEST]:
-        parser.error(f"unknown spec {unknown[0]}; there are {', '.join(BEST)}")
+    parser.add_argument("--flawed", action="store_true", help="run the specs of specs/flawed")
+    arguments = parser.parse_args()
+    known = flawed_specs() if arguments.flawed else BEST
+    names = arguments.names or [*known]
+    if unknown := [name for name in names if name not in known]:
+        parser.error(f"unknown spec {unknown[0]}; there are {', '.join(known)}")
+    if arguments.flawed:
+        return 0 if run_flawed({name: known[name] for name in names}) else 1
     print(f"{'seconds (CPU seconds)':30}{'best --size':>16}{'verify':>16}{'ratio':>7}")
     refuted = True
     for name in names:

@@ -39,7 +39,7 @@ _SECONDS = 4.0
 """Seconds of one search at most, during which it cannot be interrupted."""
 
 _HEAD_START = 2.5
-"""Seconds of search in the first instance before it is worth compiling a second."""
+"""Seconds of search in the first instance before a second is compiled; more if that takes long."""
 
 _DOUBTS = 3
 """After so many violations that only the end of an instance causes, a claim is dropped there."""
@@ -67,6 +67,7 @@ class DeepSearch:
         self._instances: list[_Instance] = []
         self._claims: frozenset[str] = frozenset()
         self._needs = tuple(needs)
+        self._head_start = _HEAD_START
         self._plans: list[Sequence[Scope]] = []
         self._waiting: list[tuple[Scope, Iterator[Structure]]] = []
 
@@ -95,10 +96,12 @@ class DeepSearch:
     def _next(self, names: Collection[str], deadline: Deadline) -> _Instance | None:
         """Return the instance whose turn it is, which may be a new one."""
         ready = [instance for instance in self._instances if _open(instance, names)]
-        due = [(one.seconds + _HEAD_START) * n for n, one in enumerate(ready, 1)]
-        if not ready or min(due) > _HEAD_START * (len(ready) + 1):
+        due = [(one.seconds + self._head_start) * n for n, one in enumerate(ready, 1)]
+        if not ready or min(due) > self._head_start * (len(ready) + 1):
+            begun = time.monotonic()
             try:
                 if (new := self._compile(deadline)) is not None:
+                    self._head_start = max(self._head_start, time.monotonic() - begun)
                     self._instances.append(new)
                     return new
             except OutOfTime:
