@@ -27,12 +27,12 @@ if TYPE_CHECKING:
 _INVARIANT = 0.05
 """How much of the time of another claim an invariant gets: it is there for the sake of these."""
 
-_FIRST_ROUND, _LONGEST_ROUND = 16.0, 64.0
-"""Seconds of the rounds, which double. Each ends with an answer about every claim."""
+_FIRST_ROUND, _ROUND, _LONGEST_ROUND = 4.0, 16.0, 64.0
+"""Seconds of the first round, and of the others, which double. Each ends with an answer about every
+claim. Before each but the first, the deep search gets as long, or half of the time that is left."""
 
-_FIRST_SHARES, _SHARES, _LAST_SHARES = (1 / 8, 2 / 5), (1 / 2, 1 / 4), (2 / 3, 1 / 3)
-"""The shares of the sweep and of the deep search at the start of a round: of the first one, of the
-later ones, and of those in which no other search has anything left."""
+_EXPLICIT = 2 / 3
+"""The share of the explicit-state search in the rounds after the first."""
 
 _AFTERWARDS = 1.5
 """Seconds for a shorter execution, and for the other claims, once one is violated."""
@@ -107,12 +107,15 @@ def answers(question: Question) -> Iterator[tuple[str, Reachable | NotReached]]:
     names, seconds, explicit = question.names, _FIRST_ROUND, 0.5
     while names:
         asked = [name for name in names if name not in search.exhausted]
+        violated = (
+            None if explicit else search.look_deep(names, min(seconds, deadline.remaining / 2))
+        )
         until = deadline.within(seconds)
-        sweep, deep = _FIRST_SHARES if explicit else _SHARES if asked else _LAST_SHARES
-        share = until.remaining * deep
-        found = search.sweep.first_violation(names, until.remaining * sweep)
-        if (violated := found.name if found else search.look_deep(names, share)) is not None:
-            asked, until = [violated], deadline.within(_FIRST_ROUND)
+        if not explicit and violated is None:
+            share = until.remaining * (_EXPLICIT if asked else 1)
+            violated = found.name if (found := search.sweep.first_violation(names, share)) else None
+        if violated is not None:
+            asked, until = [violated], deadline.within(_ROUND)
         for name, answer in _round(search, asked, until, explicit):
             yield name, answer
             if isinstance(answer, Reachable):
@@ -124,7 +127,7 @@ def answers(question: Question) -> Iterator[tuple[str, Reachable | NotReached]]:
             return
         if deadline.remaining <= 0:
             return
-        seconds, explicit = min(2 * seconds, _LONGEST_ROUND), 0.0
+        seconds, explicit = _ROUND if explicit else min(2 * seconds, _LONGEST_ROUND), 0.0
         search.sweep.agenda.endless = question.endless
         if all_cores.remaining <= 0:
             search.sweep.limits = replace(search.sweep.limits, threads=1)
