@@ -253,12 +253,15 @@ def _verify_with_found(
         with Beside(one.model, names, searching, hints, options.endless, options.seed) as search:
             open_ = {result.property.name for result in unproved}
             end = Deadline(seconds)
-            share = min(options.search_seconds, seconds * _SCENARIO_SHARE)
-            report = _with_scenarios_again(report, search, progress, share)
+            if any(result.status == "unknown" for result in report.scenarios):
+                share = min(options.search_seconds, seconds * _SCENARIO_SHARE)
+                report = _with_scenarios_again(report, search, progress, share)
+                seconds = end.remaining
             found = None
             # The lemmas of a simplified model may not carry over.
             for simplify in () if report.status == "refuted" else (True, False):
-                found = _attempts(one, options, search, progress, end.remaining, open_, simplify)
+                left = seconds if simplify else end.remaining
+                found = _attempts(one, options, search, progress, left, open_, simplify)
                 if found is not None and (found.complete or open_ <= {*found.proved}):
                     complete = _verify_with(one, found.invariants, options, progress)
                     if _is_proved(complete):
