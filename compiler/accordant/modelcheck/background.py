@@ -27,8 +27,9 @@ if TYPE_CHECKING:
 _INVARIANT = 0.05
 """How much of the time of another claim an invariant gets: it is there for the sake of these."""
 
-_FIRST_ROUND, _LONGEST_ROUND = 16.0, 64.0
-"""Seconds of the rounds, which double. Each ends with an answer about every claim."""
+_FIRST_ROUND, _ROUND, _LONGEST_ROUND = 4.0, 16.0, 64.0
+"""Seconds of the first round, and of the others, which double. Each ends with an answer about every
+claim. Before each but the first, the deep search gets as long, or half of the time that is left."""
 
 _EXPLICIT = 2 / 3
 """The share of the explicit-state search in the rounds after the first."""
@@ -44,7 +45,7 @@ _ALL_CORES = 60.0
 class Question:
     """Which claims may be broken, and how many seconds there are for all of them.
 
-    `hints`: see `Search`. `endless`: see `Agenda`.
+    `hints`: see `Search`. `endless`: see `Agenda`. `seed`: see `SearchOptions`.
     """
 
     model: Model
@@ -52,6 +53,7 @@ class Question:
     seconds: float
     hints: tuple[Needs, ...] = ()
     endless: bool = False
+    seed: int = 0
 
 
 class Beside(Aside):
@@ -64,11 +66,12 @@ class Beside(Aside):
         seconds: float,
         hints: Sequence[Needs] = (),
         endless: bool = False,
+        seed: int = 0,
     ) -> None:
         self._model = model
         self.found = threading.Event()
         self._answers: dict[str, Execution | NotReached] = {}
-        question = Question(model, tuple(names), seconds, tuple(hints), endless)
+        question = Question(model, tuple(names), seconds, tuple(hints), endless, seed)
         super().__init__("accordant.modelcheck.background", question, self._keep)
 
     def _keep(self, answer: tuple[str, Execution | NotReached]) -> None:
@@ -99,15 +102,20 @@ def answers(question: Question) -> Iterator[tuple[str, Reachable | NotReached]]:
     from accordant.modelcheck.search import Search, SearchOptions
 
     deadline, all_cores = Deadline(question.seconds), Deadline(_ALL_CORES)
-    search = Search(question.model, SearchOptions(shorter=_AFTERWARDS), question.hints)
+    options = SearchOptions(shorter=_AFTERWARDS, seed=question.seed)
+    search = Search(question.model, options, question.hints)
     names, seconds, explicit = question.names, _FIRST_ROUND, 0.5
     while names:
         asked = [name for name in names if name not in search.exhausted]
+        violated = (
+            None if explicit else search.look_deep(names, min(seconds, deadline.remaining / 2))
+        )
         until = deadline.within(seconds)
-        if not explicit:
+        if not explicit and violated is None:
             share = until.remaining * (_EXPLICIT if asked else 1)
-            if (found := search.sweep.first_violation(names, share)) is not None:
-                asked, until = [found.name], deadline.within(_FIRST_ROUND)
+            violated = found.name if (found := search.sweep.first_violation(names, share)) else None
+        if violated is not None:
+            asked, until = [violated], deadline.within(_ROUND)
         for name, answer in _round(search, asked, until, explicit):
             yield name, answer
             if isinstance(answer, Reachable):
@@ -119,7 +127,7 @@ def answers(question: Question) -> Iterator[tuple[str, Reachable | NotReached]]:
             return
         if deadline.remaining <= 0:
             return
-        seconds, explicit = min(2 * seconds, _LONGEST_ROUND), 0.0
+        seconds, explicit = _ROUND if explicit else min(2 * seconds, _LONGEST_ROUND), 0.0
         search.sweep.agenda.endless = question.endless
         if all_cores.remaining <= 0:
             search.sweep.limits = replace(search.sweep.limits, threads=1)
@@ -133,7 +141,7 @@ def _round(
     weights = [_INVARIANT if name in invariants else 1.0 for name in names]
     for number, name in enumerate(names):
         share = deadline.remaining * weights[number] / sum(weights[number:])
-        yield name, search.find_violation(name, max(0.1, share), explicit)
+        yield name, search.find_violation(name, max(0.1, share), explicit, deep=0.0)
 
 
 def main() -> None:
