@@ -294,7 +294,7 @@ def test_an_unknown_variable_has_one_value(check) -> None:
 def test_the_first_lines_may_be_the_rest_of_one_step(check) -> None:
     log = "a Vote to=b term=9; b .term=8; b election; b Vote to=a term=9; b Vote from=a term=9"
     assert verdict(check(log, logged="receive", mid_run=1)) == PASSES
-    both = "a Vote to=b term=9; a Vote to=c term=9; b .term=0; c .term=0"
+    both = "a Vote to=b term=9; a Vote to=c term=9; b .term=0; c .term=0; c Vote from=a term=9"
     assert verdict(check(both, logged="receive,timeout", mid_run=1)) == PASSES
     twice = "a Vote to=b term=9; a .term=9; a Vote to=b term=10; b .term=0"
     assert verdict(check(twice, logged="receive,timeout", mid_run=5)) == ("deviates", 3)
@@ -374,3 +374,71 @@ def test_the_command_draws_the_execution(tmp_path: Path, monkeypatch: pytest.Mon
     assert {"place": "a.term", "before": "1", "after": "0"} in steps[1]["changes"]
     assert execution["steps"][steps[3]["sent"]] == steps[2]
     assert execution["ending"].startswith("a.log:7 is not explained")
+
+
+TWO = """\
+protocol Two
+request Flip
+output Begin(up: bool)
+output End(up: bool)
+role Node:
+    durable lit: bool
+    on request Flip:
+        lit := not lit
+        output Begin(lit)
+        output End(lit)
+"""
+
+PING = """\
+protocol Pinging
+request Go(n: int)
+message Ping(n: int) fifo
+role A single:
+    on request Go(n): send Ping(n) to B
+role B single:
+    last: int
+    on Ping(n): last := n
+"""
+
+
+def test_only_one_step_may_lack_lines_before_trailing_variables(check) -> None:
+    log = "a Begin up=true; a End up=true; a .lit=false"
+    assert verdict(check(log, TWO)) == PASSES
+    assert verdict(check(f"{log}; a .lit=true", TWO)) == ("deviates", 4)
+
+
+@pytest.mark.parametrize("log", ["a Begin up=true; a End up=false", "a .lit=true; a End up=true"])
+def test_a_log_of_which_nothing_is_checked_is_unknown(check, log: str) -> None:
+    assert check(log, TWO, mid_run=3).status == "unknown"
+
+
+def test_a_log_may_begin_between_two_effects(check) -> None:
+    log = "a End up=true; a Begin up=false; a End up=false; a Begin up=true; a End up="
+    assert verdict(check(f"{log}true", TWO, mid_run=10)) == PASSES
+    assert verdict(check(f"{log}false", TWO, mid_run=10)) == ("deviates", 5)
+
+
+def test_an_old_message_may_equal_a_new_one(check) -> None:
+    log = "a Go n=1; a Ping to=b n=1" + "; b Ping from=a n=1" * 2
+    assert verdict(check(log, PING, mid_run=1)) == PASSES
+    assert verdict(check(f"{log}; b Ping from=a n=1", PING, mid_run=1)) == ("deviates", 5)
+
+
+def test_an_old_message_without_fields_is_no_reason_to_reject(check) -> None:
+    log = "a Ping to=b; a Go n=2; a Ping to=b; b Ping from=a n=2; b Ping from=a n=1"
+    assert check(log, PING.replace(" fifo", ""), mid_run=1).status == "unknown"
+
+
+def test_a_change_of_a_durable_state_can_be_lost(check) -> None:
+    spec = (
+        "protocol St\nrequest Go\noutput Went\nrole Node:\n    durable state\n"
+        "    state Idle (initial):\n        on request Go:\n            become Busy\n"
+        "            output Went\n    state Busy\n"
+    )
+    log = "a Go; a Went; a restart; a Go; a Went"
+    assert verdict(check(log, spec, unsynced="all")) == PASSES
+    assert verdict(check(log, spec)) == ("deviates", 5)
+
+
+def test_variables_that_are_no_object_get_a_warning(check) -> None:
+    assert "`variables` is not a JSON object" in check('a Flip variables="lit"', TWO).warnings

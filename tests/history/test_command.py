@@ -169,6 +169,7 @@ def test_what_does_not_pass(history, reason, options):
         (as_edn(events("0 read -> 1"))[:-2], "h:3: this `{` is not closed"),
         ("[" + as_edn(events("0 read -> 1")), "h:4: the text ends"),
         (as_log(events("0 read -> 1"))[:-2], "h:4: the text ends"),
+        ("0 :invoke :write 2 INFO - 1 :ok :read 7", "h:1: this line has two events"),
         ("[" * 100_000, "nested too deeply"),
         (as_json(events("0 ok read 1")), "h:1: process 0 has not invoked"),
         (as_json(events("0 invoke read; 0 invoke read")), "h:2: process 0 has not completed"),
@@ -207,6 +208,19 @@ def test_a_model_that_does_not_fit(options, message):
 def test_a_value_must_have_its_type():
     with pytest.raises(accordant.UsageError, match="h:1: `item` of `Enqueue`"):
         check("0 enqueue null -> null", spec=SPECS / "queue.accord")
+
+
+@pytest.mark.parametrize("result", ["false", '"failed"'])
+def test_a_refusal_is_not_read_as_a_success(result):
+    Path("x.accord").write_text(
+        "protocol X\nrequest Take\noutput TakeOk\noutput Busy\nobject Lock:\n    held: bool\n"
+        "    on request Take:\n        if held: output Busy\n        else: output TakeOk\n"
+        "        held := true\n"
+    )
+    history = '0 take null -> {}; 1 take null -> "busy"'
+    assert check(history.format("true"), spec="x.accord").status == "linearizable"
+    with pytest.raises(accordant.UsageError, match="must name one of the outputs"):
+        check(history.format(result), spec="x.accord")
 
 
 def test_edn():

@@ -54,7 +54,7 @@ class ObjectModel(Keyed):
         self._requests[entry.name, arguments] = request
         if entry.responded is None:
             return arguments, None
-        output, result = self._output(name, entry.result)
+        output, result = self._output(name, entry)
         class_ = self._module.OUTPUTS[output]
         if not set(self._fields(class_)) - known.keys():
             result = []  # an acknowledgement, which may repeat the request's value
@@ -68,9 +68,9 @@ class ObjectModel(Keyed):
         assert output is not None  # an object has no guards
         return after, self._text(output)
 
-    def _output(self, request: str, result: list[Any]) -> tuple[str, list[Any]]:
+    def _output(self, request: str, entry: Entry) -> tuple[str, list[Any]]:
         """Return the output that a result stands for, and the value of its fields."""
-        outputs = self._outputs[request]
+        outputs, result = self._outputs[request], entry.result
         if len(outputs) == 1:
             return outputs[0], result
         match result:
@@ -79,10 +79,13 @@ class ObjectModel(Keyed):
             case [dict(one)] if len(one) == 1 and (name := find_name(next(iter(one)), outputs)):
                 return name, list(one.values())
         if name := find_name(f"{request}Ok", outputs):
-            return name, result
+            # A value that would be dropped must not be one that says otherwise, such as `false`.
+            plain = [*map(shown, ([], [None], [True], ["ok"], entry.arguments))]
+            if {*self._fields(self._module.OUTPUTS[name])} - {self._by} or shown(result) in plain:
+                return name, result
         raise ModelError(
             f'the result must name one of the outputs {", ".join(outputs)}, as "NAME" or '
-            f'{{"NAME": VALUE}}; or call the usual one `{request}Ok`'
+            f'{{"NAME": VALUE}}; any other value needs a field in an output `{request}Ok`'
         )
 
     def _message(

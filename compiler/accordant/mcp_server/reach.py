@@ -39,7 +39,8 @@ def _of_verification(document: proofs.Verification) -> Iterator[str]:
     ]
 
     def named(*statuses: str) -> list[str]:
-        return [one.name for one in verdicts if one.status in statuses]
+        found = (one for one in verdicts if one.status in statuses)
+        return [one.title if isinstance(one, proofs.ModelChecked) else one.name for one in found]
 
     if document.status == "nothing claimed":
         yield "The spec has no claims, so nothing is established."
@@ -54,13 +55,14 @@ def _of_verification(document: proofs.Verification) -> Iterator[str]:
     yield from _listed(title, named("proved"))
     for one in verdicts:
         if isinstance(one, proofs.ModelChecked) and one.status == "holds":
-            title = f"{one.name} is not proved, and holds only as far as these instances show"
+            title = f"{one.title} is not proved, and holds only as far as these instances show"
             yield from _listed(title, (i.sizes or "the only one" for i in one.instances), "; ")
     yield from _listed("Scenarios that can happen", named("happens"))
     if document.upgrade is not None:
         modes = document.upgrade.modes.items()
         yield from _listed("Upgrades", (f"{name} is {mode.status}" for name, mode in modes))
     assumed = [one.text for one in document.assumptions] + [e.text for e in document.environment]
+    assumed += (text for v in verdicts if isinstance(v, proofs.ModelChecked) for text in v.assumes)
     yield from _listed("Assumed", assumed, "; ")
     open_ = (f for f in document.findings if f.severity == "error" or f.undecided)
     yield from _listed("The spec does not pass", (finding.message for finding in open_), "; ")

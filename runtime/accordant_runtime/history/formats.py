@@ -132,14 +132,20 @@ def _in_order(history: History, events: Iterable[tuple[int, Any]]) -> Iterator[t
 def _logged(history: History, text: str) -> Iterator[tuple[int, Any]]:
     """Yield the lines that end in `PROCESS :TYPE :F VALUE`, which an error may follow."""
     for number, line in enumerate(text.split("\n"), 1):
-        if (match := _LOGGED.search(line)) and match[1] != "nemesis":
-            event = dict(zip(("process", "type", "f"), match.groups(), strict=True))
+        if match := _LOGGED.search(line):
+            event, end = (
+                dict(zip(("process", "type", "f"), match.groups(), strict=True)),
+                match.end(),
+            )
             try:
-                if match[2] in ("invoke", "ok"):
-                    event["value"] = edn.value(line, match.end())[0]
+                if match[1] != "nemesis" and match[2] in ("invoke", "ok"):
+                    event["value"], end = edn.value(line, end)
             except json.JSONDecodeError as error:
                 raise history.error(number, error.msg) from None
-            yield number, event
+            if (second := _LOGGED.search(line, end)) and second[1].isdigit():
+                raise history.error(number, "this line has two events; put each on its own line")
+            if match[1] != "nemesis":
+                yield number, event
 
 
 def _add_events(history: History, events: Iterable[tuple[int, Any]], independent: bool) -> None:

@@ -163,6 +163,8 @@ def check_log(
         ]
     elif found is None and (nested := [n for n in reader.nested if vocabulary.named(n)]):
         bounds = [f"{reader.nested[nested[0]]} names `{nested[0]}`, but was skipped; use --map"]
+    elif found is None and all(map(system.is_assumed, lines)):
+        bounds = ["every line may be from before the log, so none was checked; give a longer log"]
     sources = {line.source[:2] for line in lines}
     reached = {line.source[:2] for line in system.order[: search.level]}
     advice: list[str] = []

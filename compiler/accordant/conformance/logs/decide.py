@@ -73,7 +73,7 @@ class Trail:
                 self.assumed.append(f"{move.node} began with {layout.name} = {value}")
             elif move.line is None:
                 self.inferred[str(move.event)] += 1
-            elif move.line in system.leftover:
+            elif move.line in system.leftover and move.due is None:
                 self.assumed.append(f"{move.line.source} is of a step that began before the log")
             elif move.granted:
                 self.assumed.append(f"{move.line.source} receives a message from before the log")

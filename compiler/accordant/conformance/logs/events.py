@@ -232,6 +232,9 @@ class Vocabulary:
     def _stated(self, source: Source, record: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the variables in a record, by their names in the spec."""
         if not isinstance(given := record.get("variables"), Mapping):
+            if given is not None:
+                text = f"{source}: `variables` is not a JSON object, so it is not checked"
+                self.advice.setdefault("variables", text)
             return None
         names, found = dict.fromkeys(v for own in self.variables.values() for v in own), {}
         for key, value in given.items():

@@ -299,7 +299,7 @@ class Moves:
     def _settled(self, state: State, line: Line) -> bool:
         """Whether a line is true now, so that hidden steps can as well come after it."""
         system, dues = self.system, state.dues[self.index[line.node]]
-        if line.acts and line not in system.leftover:
+        if line.acts and (line.rank or line not in system.leftover):  # later ones may be of a step
             if not any(due.fits(line) for due in dues):
                 return False
             own = system.handlers[system.members.roles[line.node]]
@@ -342,7 +342,7 @@ class Moves:
         if line is None or system.impossible(line):
             return
         event, dues = line.event, state.dues[self.index[node]]
-        if not line.acts or line in system.leftover:
+        if not line.acts or (line in system.leftover and not dues):
             yield cost, Move(node, event, line, granted=self._leftover(line))
             return
         if event.kind in EFFECTS:
@@ -369,7 +369,8 @@ class Moves:
             for sender in inside:
                 packet = Packet(event.name, sender, node, line.fields)
                 old = system.early(line) and sender in system.running
-                if (old or self._trusts(line)) and not system.network.available(packet):
+                trusted = self._trusts(line) and not system.network.available(packet)
+                if trusted or (old and system.network.admits_older(packet)):
                     granted = move._replace(granted=(packet,))
                     streams.append(
                         self._trigger(state, granted, cost + _GRANTED, line.fields, sender)
@@ -397,6 +398,8 @@ class Moves:
         """Return the messages of a line whose step began before the log."""
         if line.event.kind != "send":
             return ()
+        if MISSING in line.fields and self.alone is None:
+            self.bounds[f"{line.source} lacks fields of a message from before the log"] = None
         receivers = (n for n in self.system.senders(line.event) if line.peer in (None, n))
         return tuple(Packet(line.event.name, line.node, n, line.fields) for n in receivers)
 

@@ -119,6 +119,13 @@ class Network:
             return packet == self.head(packet.sender, packet.receiver)
         return self._sent[packet] > (0 if order is None else self._delivered[packet])
 
+    def admits_older(self, packet: Packet) -> bool:
+        """Whether a copy from before the log can arrive now, and differs from one that is here."""
+        order = self._order.get(packet.name)
+        if order == "fifo":  # it cannot follow a newer message
+            return not self._heads[packet.sender, packet.receiver]
+        return order is not None or not self.available(packet)
+
     def head(self, sender: NodeId, receiver: NodeId) -> Packet | None:
         """Return the oldest message on a `fifo` link."""
         queue, head = self._queues[sender, receiver], self._heads[sender, receiver]

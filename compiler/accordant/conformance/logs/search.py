@@ -408,7 +408,9 @@ class Search:
         node, index = move.node, self.moves.index[move.node]
         following = self.moves.next_event(state, node, explains)
         if following is None or following.event.kind == "crash":
-            dues = ()  # the node stopped before it wrote them
+            # The node stopped before it wrote them. Until then, they keep it from another step.
+            stated = self.moves.next_line(state, node, explains) is not following
+            dues = dues if stated and any(due.required for due in dues) else ()
         elif not any(due.required or due.fits(following) for due in dues):
             dues = ()
         undo, pending = system.state.inverse(step.change), state.unsynced

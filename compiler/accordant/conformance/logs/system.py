@@ -100,7 +100,10 @@ class System:
         self._add_ordered(steps.module, ordered)
         self.variables = declared(local)
         durable = (
-            v for own in self.variables.values() for v in own.values() if v.kind == "durable"
+            v
+            for own in self.variables.values()
+            for v in own.values()
+            if v.kind in ("durable", "control")  # the latter may be a `durable state`
         )
         self.durable = {symbol for variable in durable for symbol in symbols_in(variable.stored)}
         self.running = [n for n in lines if freedoms.mid_run and not _starts(lines[n])]
@@ -142,6 +145,10 @@ class System:
                 break
             seen |= {kind, (kind, line.fields)}
             self.leftover.add(line)
+
+    def is_assumed(self, line: Line) -> bool:
+        """Whether a line is true of some start in mid-run, whatever its values are."""
+        return line in self.leftover or (line.node in self.running and not (line.acts or line.rank))
 
     def early(self, line: Line) -> bool:
         """Whether a line may receive a message that was sent before the log."""

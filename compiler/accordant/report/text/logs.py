@@ -13,7 +13,7 @@ def log_lines(verdict: LogCheck) -> Iterator[str]:
     line, count = verdict.place, plural(verdict.total, "logged event")
     name = verdict.protocol
     if line is None:
-        start = "unknown: not all of the log was read; " if verdict.bounds else ""
+        start = "unknown: not all of the log was checked; " if verdict.bounds else ""
         yield f"{name}: {start}an execution of the spec explains {count} ({verdict.seconds:.1f} s)"
         yield from _rows("because", verdict.bounds)
         steps = ", ".join(f"{event} ({n:,})" for event, n in verdict.inferred.items())
