@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
 from typing import Generic, Protocol, TypeAlias, TypeVar
 
 from accordant.deadline import Deadline
@@ -14,7 +14,7 @@ from accordant.prove.obligations import Hypothesis, Task
 from accordant.prove.session import Core, Session
 
 
-class Stated(Protocol):
+class Stated(Hashable, Protocol):
     """A lemma in the form of any source."""
 
     @property

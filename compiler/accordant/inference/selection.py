@@ -69,7 +69,7 @@ class Selection(Ledger[L], ABC):
 
     def select(self, log: Callable[[str], None]) -> None:
         """Go on until every needed claim is proved. Raises `OutOfTime`."""
-        is_plausible: Callable[[L], bool] = cache(self.is_plausible)
+        is_plausible = cache(self.is_plausible)
         self._learns()
         while True:
             needed = self._needed()
