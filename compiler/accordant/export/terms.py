@@ -432,13 +432,13 @@ class Translator:
             yield (value,), lambda inner: tla.enclosed("{", [self.term(value, inner)], "}")  # noqa: B023  called at once
         for part in parts:
             if (member := self._membership(part)) and variable in member[1]:
-                yield member[0], lambda inner: self._column(part, variable, inner)  # noqa: B023
+                yield member[0], lambda inner: self._column(part, variable, inner)  # noqa: B023  called at once
             elif type(part) is t.Operation and part.operator == "prefix":
                 start, whole = part.arguments
                 if start == variable:
                     yield (
                         (whole,),
-                        lambda inner: self.words.helper("Prefixes", self.term(whole, inner)),  # noqa: B023
+                        lambda inner: self.words.helper("Prefixes", self.term(whole, inner)),  # noqa: B023  called at once
                     )
         compared = [p for p in parts if t.AtMost in (type(p), type(t.negation(p)))]
         finite = {v for p in compared for v in free_variables(p) if v.sort != t.INT}
