@@ -50,8 +50,7 @@ class _Guided(Source):
         self.problem.progress(
             f"sampling states with {self.problem.scope.describe(self.model)} and larger instances"
         )
-        evidence = self.problem.samples.evidence(
-            kind,
+        evidence = kind(
             self.model,
             self.words,
             options.seed,

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 from operator import is_
 from re import finditer
-from typing import TypeAlias, TypeVar
+from typing import TypeVar
 
 from accordant.deadline import in_threads, spend
 from accordant.finite.structure import Structure
@@ -76,9 +76,6 @@ class _Pool:
         return (self.common,) if self.rare is None else (self.common, self.rare)
 
 
-Pools: TypeAlias = dict[tuple[Model, Scope], _Pool]
-
-
 class Evidence:
     """Reachable states of instances of several sizes."""
 
@@ -91,13 +88,9 @@ class Evidence:
         states: int = 30_000,
         jobs: int = 1,
         native: bool = True,
-        shared: Pools | None = None,
     ) -> None:
-        """`states`: of each instance at most. `native`: whether to compile, if that is possible.
-
-        An instance that is among the `shared` ones is not sampled again.
-        """
-        self.model, self._shared = model, {} if shared is None else shared
+        """`states`: of each instance at most. `native`: whether to compile, if that is possible."""
+        self.model = model
         self.words = tuple(words)
         self.tabulate = Tables(model, self.words)
         self._pools: list[_Pool] = []
@@ -129,21 +122,14 @@ class Evidence:
         """Take states of some instances; none where no constants meet the spec's assumptions."""
 
         def pool(scope: Scope, seed: int) -> _Pool | None:
-            if (old := self._shared.get((self.model, scope))) is not None:
-                rare = old.rare and self._known(old.rare.states)
-                return _Pool(old.first, self._known(old.common.states), old.limit, rare)
             try:
                 first = beginning(self.model, scope, seed, self._native)
             except NoBeginning:
                 return None
             return _Pool(first, self._discover(self._limit, first, seed), self._limit)
 
-        new = sum((self.model, scope) not in self._shared for scope in scopes)
-        for scope, found in zip(scopes, self._beside(pool, scopes), strict=True):
-            if found is not None:
-                self._pools.append(found)
-                self._shared.setdefault((self.model, scope), found)
-        spend(new * (_COMPILING + _STATE * self._limit))
+        self._pools += filter(None, self._beside(pool, scopes))
+        spend(len(scopes) * (_COMPILING + _STATE * self._limit))
 
     def _discover(self, limit: int, first: States, seed: int) -> _Known:
         return self._known(first.discover(limit * _STEPS, limit, seed))
