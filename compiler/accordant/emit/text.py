@@ -76,6 +76,7 @@ def docstring(doc: str, indent: str = "") -> list[str]:
     author's choice.
     """
     lines = [_docstring_line(line) for line in cleaned(doc).split("\n")]
+    # The user's text is never rewrapped, so the generated module exempts its long lines from E501.
     if len(lines) == 1:
         text = f'{indent}"""{_guard_end(_guard_start(lines[0]))}"""'
         return [text if width(text) <= WIDTH else f"{text}  # noqa: E501"]

@@ -44,7 +44,7 @@ class Selection(Ledger[L], ABC):
 
     @abstractmethod
     def _price(self, lemma: L) -> tuple[int, ...]:
-        """Return how gladly to do without a lemma."""
+        """Return the cost of a lemma; the costliest are removed first."""
 
     @abstractmethod
     def _discharge(self, claim: Claimed[L], task: Task, needed: Sequence[Claimed[L]]) -> bool:

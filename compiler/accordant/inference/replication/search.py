@@ -169,7 +169,7 @@ class LogSelection(Selection[Candidate]):
                 close = (c for c in (*light, *some) if is_close(c.formula, goal))
                 yield [*close], _direct(_THOROUGH, reach)
                 yield [*light, *some], _direct(_THOROUGH, reach, split=True)
-        if self._session.steps >= _THOROUGH:  # it may have drowned in witnesses
+        if self._session.steps >= _THOROUGH:  # there may be too many Skolem terms
             if layer == COMMITMENT:  # the election and the votes have done their part by now
                 few = [c for c in light if c == claim or _is_about_logs(c)]
                 for one in [c for c in likely if c.layer == layer and c.about][:_PARTS]:
