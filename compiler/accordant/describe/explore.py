@@ -50,8 +50,9 @@ def _notes(model: Model, found: Exploration, operations: int | None) -> Iterator
     if operations is not None:
         objects = " and on ".join(claim.object for claim in model.linearizabilities)
         yield f"Executions have at most {plural(operations, 'operation')} on {objects}."
-    if any(TICKS in dict(instance.scope.sizes) for instance in found.visited):
-        yield "Python runs the search, with selected amounts of time."
+    timed = any(TICKS in dict(instance.scope.sizes) for instance in found.visited)
+    if timed and found.without is not None:
+        yield f"slow: {found.without}, so Python runs the search, with selected amounts of time."
     elif found.without is not None:
         yield f"slow: {found.without}, so Python runs the search."
         yield "With a C compiler it is 1,000 times faster: `pip install ziglang`."
@@ -64,7 +65,7 @@ def _instance(model: Model, instance: Visited) -> doc.Instance:
     return doc.Instance(
         sizes=dict(scope.named_sizes(model)),
         parameters=dict(scope.parameters),
-        description=scope.describe(model),
+        description=", ".join((scope.describe(model), *instance.phrases)),
         states=instance.states,
         distinct=instance.distinct,
         depth=instance.depth,

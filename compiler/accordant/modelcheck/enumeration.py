@@ -23,6 +23,7 @@ from accordant.modelcheck.linearizability.slots import (
 from accordant.modelcheck.needs import Needs
 from accordant.modelcheck.needs import meets as meets_needs
 from accordant.modelcheck.scope import (
+    TICKS,
     Scope,
     Sizes,
     counted_roles,
@@ -110,9 +111,10 @@ def deep_scopes(model: Model, needs: Sequence[Needs] = ()) -> Iterator[tuple[Sco
     voters = voters_of(model) & LEAST.by_name(model).keys()
     most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
     seen: set[Scope] = set()
+    links = max(3, burst(model))
     for voting, others in ((3, 2), (4, 2), (3, 3)):
         given = {name: voting for name in voters if not is_single(model, name)}
-        sizes = (Sizes(others, others, n, 3, link=max(3, burst(model))) for n in (6, 5, 4, 3))
+        sizes = (Sizes(others, others, n, 3, link=links, ticks=n - 1) for n in (6, 5, 4, 3))
         named = dict.fromkeys(_enlarged(_named(model, own, given), most) for own in sizes)
         for scope in with_parameters(model, next(iter(named))):
             if scope not in seen:
@@ -135,8 +137,12 @@ def with_fewer_voters(model: Model, scope: Scope) -> Iterator[Scope]:
 def sweep_scopes(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:
     """Yield the instances of a search, and some whose counters end soon.
 
-    What goes wrong with many ballots or terms mostly does so in a short log.
+    What goes wrong with many ballots or terms mostly does so in a short log. If more than timers
+    depends on time, each instance has one, two and three ticks.
     """
+    if untimed(model, claims(model)) is None:
+        ticked = product((1, 2, 3), scopes)
+        scopes = [Scope((*scope.sizes, (TICKS, n)), scope.parameters) for n, scope in ticked]
     found = dict.fromkeys(scopes)
     counters = [sort.name for sort in model.counters]
     ordered = [sort.name for sort in model.orders if sort not in model.counters]

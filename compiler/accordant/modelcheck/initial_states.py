@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from itertools import combinations, islice, product
 from math import prod
-from typing import TypeAlias
+from typing import TypeAlias, cast
 
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
@@ -16,9 +16,23 @@ from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure, rigid_structure
 from accordant.finite.ticks import durations
+from accordant.model.forms import transform
 from accordant.model.sorts import RoleSort
+from accordant.model.substitute import bound_variables
 from accordant.model.system import FaultyLayout, Model
-from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    INT,
+    Apply,
+    Number,
+    Quantified,
+    Sort,
+    Symbol,
+    Term,
+    subterms,
+    symbols_of,
+)
 from accordant.modelcheck.assumed import Meaning, assumed_constants
 from accordant.modelcheck.scope import is_sized
 from accordant.modelcheck.shared_constants import (
@@ -43,13 +57,15 @@ def starts(
     faulty: Mapping[Symbol, Collection[Row]] | None = None,
     deadline: Deadline | None = None,
     fixed: Mapping[Symbol, Mapping[Row, Value]] = {},
+    offsets: bool = True,
 ) -> Iterator[Structure]:
     """Yield the initial states of an instance, one for each meaning of the roles' constants.
 
     `carriers`: of all sorts but quorums. `owners`: see `rigid_structure`. `faulty`: by the relation
     that says so, the faulty nodes; if not given, they are any that the spec allows, and values of
     shared constants that differ only in the names of nodes count once. `fixed`: the values of
-    some rows of constants; it needs `faulty` to be given, since it tells nodes apart.
+    some rows of constants; it needs `faulty` to be given, since it tells nodes apart. `offsets`:
+    whether there are also states whose clocks are far apart.
     Raises `OutOfTime` if the solver has not found constants by the `deadline`.
     """
     given, assumed = _given(model, carriers), _assumed(model)
@@ -59,7 +75,8 @@ def starts(
             model, given, parameters=parameters, owners=owners, constants=meaning
         )
         if all(evaluate(formula, rigid, {}) for formula in assumed):
-            yield from _with_offsets(model, with_own_integers(initial_structure(model, rigid)))
+            start = with_own_integers(initial_structure(model, rigid))
+            yield from _with_offsets(model, start) if offsets else (start,)
 
 
 def _given(model: Model, carriers: Mapping[Sort, Sequence[Value]]) -> dict[Sort, Sequence[Value]]:
@@ -186,7 +203,7 @@ def _choices(
     most: int | None = _CONSTANTS + 1,
 ) -> dict[Symbol, list[Meaning]]:
     """Return what each constant may mean, by default up to one more than are gone through."""
-    meanings = {s: _meanings(s, carriers, fixed.get(s, {})) for s in constants(model)}
+    meanings = {s: _meanings(model, s, carriers, fixed.get(s, {})) for s in constants(model)}
     for byzantine in model.byzantine:
         symbol = byzantine.faulty
         allowed = _faulty(model, byzantine, carriers, parameters)
@@ -208,8 +225,20 @@ def _faulty(
             yield from (frozenset((n,) for n in chosen) for chosen in combinations(nodes, size))
 
 
+def assuming(model: Model, symbol: Symbol, value: int) -> list[Term]:
+    """Return what is left of the assumptions about a constant whose rows all have a value."""
+    return [
+        transform(formula, lambda atom: Number(value) if atom.symbol == symbol else atom)
+        for formula in _assumed(model)
+        if symbol in symbols_of(formula)
+    ]
+
+
 def _meanings(
-    symbol: Symbol, carriers: Mapping[Sort, Sequence[Value]], fixed: Mapping[Row, Value]
+    model: Model,
+    symbol: Symbol,
+    carriers: Mapping[Sort, Sequence[Value]],
+    fixed: Mapping[Row, Value],
 ) -> Iterator[Meaning]:
     if symbol.kind == "start":  # of a clock; see `_with_offsets`
         yield {(node,): 0 for node in carriers[symbol.arguments[0]]}
@@ -224,11 +253,23 @@ def _meanings(
         )
 
     rows = list(product(*((*some(s), *(other * (s == INT))) for s in symbol.arguments)))
-    for values in product(*((fixed[r],) if r in fixed else some(symbol.result) for r in rows)):
+    results = some(symbol.result)
+    if symbol.result == INT and all(_is_pointwise(f, symbol) for f in _assumed(model)):
+        results = [v for v in results if FALSE not in assuming(model, symbol, cast(int, v))]
+    for values in product(*((fixed[r],) if r in fixed else results for r in rows)):
         if symbol.result == BOOL:
             yield frozenset(row for row, value in zip(rows, values, strict=True) if value)
         else:
             yield dict(zip(rows, values, strict=True))
+
+
+def _is_pointwise(formula: Term, symbol: Symbol) -> bool:
+    """Whether a formula says the same of each row of a symbol, or nothing."""
+    atoms = {t for t in subterms(formula) if isinstance(t, Apply) and t.symbol == symbol}
+    bound = (
+        formula.variables if isinstance(formula, Quantified) and formula.kind == "forall" else ()
+    )
+    return not atoms or (atoms == {Apply(symbol, bound)} and bound_variables(formula) == {*bound})
 
 
 class Keys:

@@ -141,7 +141,9 @@ def retimed(model: Model, found: Reachable) -> Reachable:
     Raises `ReplayError`.
     """
     if model.positions is None and not has_ticks(model):
-        return found
+        own = {action.name: action for action in model.actions}
+        steps = (Step(own.get(s.action.name, s.action), s.arguments) for s in found.trace.steps)
+        return replace(found, trace=replace(found.trace, steps=tuple(steps)))
     for start in with_positions(model, found.trace.states[0], found.trace.steps):
         run = Retiming(model, start)
         if all(run.take(run.own(step)) for step in found.trace.steps):

@@ -23,7 +23,7 @@ from accordant.finite.normal import assume, equations, same_row
 from accordant.finite.priority import Rivals, event_fields, event_inputs
 from accordant.finite.propagate import propagated
 from accordant.model.forms import branches, instantiate, numbered, rebuild, rename
-from accordant.model.system import Action, Assertion, Content, Update
+from accordant.model.system import Action, Assertion, Content, Ticked, Update
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -44,6 +44,7 @@ from accordant.native.integers import c_type
 from accordant.native.layout import WORD
 from accordant.native.terms import Names
 from accordant.native.writer import Writer
+from accordant.native.zones import TIME, compares
 
 _VARIANTS = 3
 """Option fields of an event at most that get a function for "some" and one for "none"."""
@@ -80,7 +81,10 @@ class Actions:
         taken = self._taken_before(action)
         for place, variant in enumerate(variants):
             name = f"a{number}_{place}"
-            body = self._steps(number, variant, taken)
+            if isinstance(action.trigger, Ticked):
+                body = self._tick(number, action)
+            else:
+                body = self._steps(number, variant, taken)
             pool = "begin_pool(w);" if self._writer.uses_pool else ""
             text = f"void {name}(Worker*w){{const u64*s=w->s;{pool}{body}}}"
             yield Function(name, number, text)
@@ -99,7 +103,11 @@ class Actions:
             for assertion in action.assertions
             if assertion.name in self._checked
         ]
-        guard = shared.name(action.guard, known=True)
+        zoned = writer.layout.zones is not None
+        timed = compares(action) if zoned else set[Term]()
+        parts = conjuncts(action.guard)
+        guard = conjunction(part for part in parts if part not in timed)
+        guard = shared.name(guard, known=True)
         writer.definitions = shared.formulas
         inputs = [variant.values.get(v, v) for v in (action.node, *event_inputs(variant.origin))]
 
@@ -132,7 +140,7 @@ class Actions:
             lines += [self._update(update, known) for update in updates]
             if limited:
                 lines.append("if(outside)left_range(w,t);else ")
-            lines.append(f"END({number});")
+            lines.append(f"end_case(w,t,{number});" if zoned else f"END({number});")
             return "".join(lines)
 
         needed = {v for update in updates for v in free_variables(update.value)}
@@ -141,11 +149,67 @@ class Actions:
         if taken is not None:
             needed |= {v for v in inputs if isinstance(v, Var)} - variant.absent
         outputs = needed.intersection(action.parameters).union(chosen)
-        contents = _read(action.contents, outputs | free_variables(guard))
+        rest = conjunction(part for part in parts if part in timed)
+        contents = _read(action.contents, outputs | free_variables(guard) | free_variables(rest))
         formula = writer.normalizer.formula(guard)
-        text = writer.solve([formula], action.parameters, {}, leaf, outputs, contents, timed=True)
+        if zoned:
+            # Cases are inside the loops, so that no step's comparisons split another's zone.
+            outer = _read(action.contents, free_variables(guard))
+            known = {action.node, *(v for c in outer for v in c.variables)}
+            known.update(*map(free_variables, (guard, *(c.formula for c in outer))))
+            known.update(*(free_variables(shared.formulas[v]) for v in known & {*shared.formulas}))
+            first = [p for p in action.parameters if p in known]
+            others = [p for p in action.parameters if p not in known]
+            inner = [content for content in contents if content not in outer]
+            wanted = outputs.union(*map(free_variables, (rest, *(c.formula for c in inner))))
+
+            def cases(names: Names) -> str:
+                tests = [writer.normalizer.formula(rest)]
+                return f"EACH_CASE({writer.solve(tests, others, names, leaf, outputs, inner)})"
+
+            text = writer.solve([formula], first, {}, cases, wanted & known, outer, timed=True)
+        else:
+            variables = action.parameters
+            text = writer.solve([formula], variables, {}, leaf, outputs, contents, timed=True)
         writer.definitions, writer.guards.inputs = {}, set()
         return text
+
+    def _tick(self, number: int, action: Action) -> str:
+        """Return C for a tick, which renumbers the instants of all stored readings."""
+        writer, zones = self._writer, self._writer.layout.zones
+        assert zones is not None
+
+        def each(update: Update, code: str) -> str:
+            """Return C that does `code` at each row with readings, or notes their instants."""
+            symbol, formals = update.symbol, update.formals
+            is_relation = symbol.result == BOOL
+
+            def leaf(names: Names) -> str:
+                row = [names[formal] for formal in formals]
+                row += [] if is_relation else [writer.read(symbol, row)]
+                used = []
+                for column, sort in enumerate((*symbol.arguments, symbol.result)):
+                    if sort in zones.readings and code != "CLEAR":
+                        value, place = zones.readings[sort]
+                        used.append(f"used|=instant_bit({value.format(row[column])});")
+                        row[column] = place.format(f"renumbered({value.format(row[column])},to)")
+                new = None if is_relation else row.pop()
+                return self._write(symbol, row, code, new) if code else "".join(used)
+
+            return writer.solve([update.value] * is_relation, formals, {}, leaf, formals)
+
+        stored = [update for update in action.updates if update.symbol != TIME]
+        writes = (
+            each(update, code)
+            for update in stored
+            for code in (("CLEAR", "SET") if update.symbol.result == BOOL else ("PUT",))
+        )
+        guard = writer.formula(action.guard, {action.node: "0"})
+        return (
+            f"u32 used=0;int to[INSTANTS],outside;{''.join(each(u, '') for u in stored)}"
+            f"EACH_CASE(begin_tick(w->cases);if({guard}&&end_tick(w->cases,used,to))"
+            f"{{BEGIN;{''.join(writes)}end_case(w,t,{number});}})"
+        )
 
     # --- updates --------------------------------------------------------------------------------
 

@@ -28,6 +28,9 @@ _HITS = 32
 
 _GIGABYTE = 1 << 30
 
+BY_OFFSETS = 2
+"""As in steps.h."""
+
 
 class Stop(Enum):
     """Why a visit stopped, in the order of states.h."""
@@ -64,7 +67,8 @@ class Progress:
     `all_states`: with those of a symmetric instance that differ from these in names alone.
     `dropped`: whether states were left behind, on levels that were too wide or past broken claims.
     `narrowed`: whether there were such levels, so that later ones may have states reached earlier.
-    `limited`: whether a step was not taken because it would store a value outside its range.
+    `limited`: 1 if a step was not taken because it would store a value outside its range, plus
+    `BY_OFFSETS` if readings of different clocks were compared, as if these were far apart.
     """
 
     states: int

@@ -34,6 +34,7 @@ from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.timed import timed_symbols
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, children
+from accordant.native.zones import Zones
 
 WORD = 64
 """Bits of a word."""
@@ -93,7 +94,8 @@ class Layout:
     `start` gives the carriers and the rigid symbols. `kept`: the symbols that are in a state, all
     that can change if it is None. `symmetric`: sorts whose elements are to be bits of their own
     wherever they are values, so that a state is a set of facts about them. `any_size`: whether
-    loops are to be arranged alike in all instances of the model; see `planned`.
+    loops are to be arranged alike in all instances of the model; see `planned`. `zones`: what the
+    model and `start` come from, if time passes; a state then ends with a zone, from word `zone` on.
     """
 
     def __init__(
@@ -103,8 +105,9 @@ class Layout:
         kept: Collection[Symbol] | None = None,
         symmetric: Collection[Sort] = (),
         any_size: bool = False,
+        zones: Zones | None = None,
     ) -> None:
-        self.model, self.any_size = model, any_size
+        self.model, self.any_size, self.zones = model, any_size, zones
         self.start = start = with_own_integers(start)
         self.symmetric = tuple(symmetric)
         self.computed = computed_sorts(model)
@@ -131,7 +134,8 @@ class Layout:
             bit += width * count
         self.cells: Mapping[Symbol, Cells] = {s: cells[s] for s in model.symbols if s in cells}
         self.bits = bit
-        self.words = max(1, -(-bit // WORD))
+        self.zone = max(1, -(-bit // WORD))
+        self.words = self.zone + (zones.words if zones else 0)
 
     def _width(self, symbol: Symbol) -> int:
         """Return how many bits a value has: a power of two, or whole words."""

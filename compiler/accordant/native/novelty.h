@@ -134,6 +134,8 @@ static void go_to(Worker *w, u32 at) {
 
 void look_at_clock(Worker *w) { if (seconds() > N.until) longjmp(w->late, 1); }
 
+void note_limit(u64 why) {}
+
 void left_range(Worker *w, u64 *t) { undo(w, t), tick(w); }
 
 void broken(Worker *w, u64 print, u32 claim) { N.claim = claim, longjmp(w->late, 1); }

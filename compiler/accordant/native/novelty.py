@@ -14,6 +14,7 @@ from accordant.model.term import symbols_of
 from accordant.native.build import load
 from accordant.native.layout import WORD
 from accordant.native.source import write_novelty
+from accordant.native.zones import Zones
 
 _PARTITIONS, _VIEWS, _FINE = 4, 16, 5
 """As in novelty.h."""
@@ -46,9 +47,15 @@ class Violation:
 class Novelty:
     """One compiled instance. It holds no memory between searches."""
 
-    def __init__(self, model: Model, start: Structure, claims: Collection[str] | None) -> None:
+    def __init__(
+        self,
+        model: Model,
+        start: Structure,
+        claims: Collection[str] | None,
+        zones: Zones | None = None,
+    ) -> None:
         """Compile the instance with some claims, or all. Raises `NoCompiler`."""
-        program = write_novelty(model, start, claims)
+        program = write_novelty(model, start, claims, zones)
         self.layout, self._claims = program.layout, program.claims
         self._library = load(program.files)
         numbers = {symbol: number for number, symbol in enumerate(self.layout.cells)}

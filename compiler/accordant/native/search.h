@@ -90,10 +90,9 @@ INLINE void end_step(Worker *w, u64 *t) {
     tick(w);
 }
 
-void left_range(Worker *w, u64 *t) {
-    if (!E.limited) E.limited = 1;
-    end_step(w, t);
-}
+void note_limit(u64 why) { if (why & ~E.limited) __atomic_fetch_or(&E.limited, why, __ATOMIC_RELAXED); }
+
+void left_range(Worker *w, u64 *t) { note_limit(BY_RANGE), end_step(w, t); }
 
 void successor(Worker *w, u64 *t, u32 action) {
     u64 names = 1, print = print_after(w, t, &names);

@@ -37,9 +37,10 @@ from accordant.native.build import TooLarge
 from accordant.native.layout import WORD, Cells, Layout
 from accordant.native.symmetry import ABOUT, most_elements
 from accordant.native.writer import Writer
+from accordant.native.zones import Zones
 
-_CLOCKS = "the native engine has no clocks"
-"""Why a model in which time passes is not compiled: their readings fit in no range."""
+_CLOCKS = "this search has no clocks"
+"""Why a model in which time passes is not compiled as it is: it has to become `Zones` first."""
 
 _PARTS = ("states.h", "symmetry.h", "search.h", "walks.h", "kept.h")
 """What is done with the states, in an order in which C can read it."""
@@ -88,6 +89,7 @@ def write(
     symmetric: Collection[Sort] = (),
     rivals: bool | Rivals = True,
     sparse: bool | None = None,
+    zones: Zones | None = None,
 ) -> Program:
     """Return the program of the instance that begins in `start`.
 
@@ -96,9 +98,9 @@ def write(
     differ in no more are then one. `rivals`: whether of several handlers of an event the first that
     accepts it takes it, as in generated code; or which handlers come before which.
     `sparse`: whether only the non-zero words of a state are stored; by default, if it is large.
-    Raises `TooLarge`.
+    `zones`: see `Layout`. Raises `TooLarge`.
     """
-    layout = Layout(model, start, kept, symmetric)
+    layout = Layout(model, start, kept, symmetric, zones=zones)
     if sparse is None:
         sparse = _is_sparse(layout)
     elements = sum(map(layout.size, symmetric))
@@ -112,14 +114,16 @@ def write(
     return _checking(layout, claims, rivals, sparse, sizes, main)
 
 
-def write_novelty(model: Model, start: Structure, claims: Collection[str] | None) -> Program:
+def write_novelty(
+    model: Model, start: Structure, claims: Collection[str] | None, zones: Zones | None = None
+) -> Program:
     """Return the program of novelty.h for an instance. Raises `TooLarge`."""
     roles = [d.sort for d in model.sorts_of(RoleSort)]
     opaque = [d.sort for d in model.sorts_of(OpaqueSort)]
     ordered = [sort for sort in model.orders if sort != model.positions]
     inside = sorts_inside(model, *collection_sorts(model))
     spread = [sort for sort in (*roles, *opaque, *ordered) if sort not in inside]
-    layout = Layout(model, start, None, spread)
+    layout = Layout(model, start, None, spread, zones=zones)
     *firsts, nodes = accumulate(map(layout.size, roles), initial=1)
     about = dict(zip(roles, firsts, strict=True)) | dict.fromkeys(opaque, _OPAQUE)
     about |= {sort: _OPAQUE - 1 - number for number, sort in enumerate(ordered)}
@@ -288,7 +292,9 @@ def _functions(model: Model, actions: Actions) -> list[Function]:
 
 def _common(writer: Writer, takers: Sequence[str] = ()) -> str:
     """Return what the functions that `writer` has written need."""
-    return (_text("values.h") if writer.uses_pool else "") + writer.tables + "\n".join(takers)
+    zones = writer.layout.zones
+    text = (_text("values.h") if writer.uses_pool else "") + writer.tables
+    return text + (_text("zones.h") + zones.text if zones else "") + "\n".join(takers)
 
 
 def _files(
@@ -306,6 +312,8 @@ def _files(
         "FUNCTIONS": len(functions),
         "SYMBOLS": len(layout.cells),
         "RANGES": len(layout.ranged),
+        "ZONE": layout.zone,
+        **(layout.zones.sizes if layout.zones else {}),
         **sizes,
     }
     head = "".join(f"#define {name} {size}\n" for name, size in sizes.items()) + _text("steps.h")
@@ -350,9 +358,11 @@ def _text(name: str) -> str:
 
 def _judge(writer: Writer, formulas: Mapping[str, Term], numbers: Mapping[str, int]) -> str:
     """Return the function that looks at the properties it is asked for."""
+    each = "{}" if writer.layout.zones is None else "EACH_CASE({})"
     tests = "".join(
-        f"if(ask[{numbers[name] // WORD}]>>{numbers[name] % WORD}&1&&!{writer.formula(term, {})})"
-        f"broken(w,print,{numbers[name]});\n"
+        f"if(ask[{numbers[name] // WORD}]>>{numbers[name] % WORD}&1)"
+        + each.format(f"if(!{writer.formula(term, {})})broken(w,print,{numbers[name]});")
+        + "\n"
         for name, term in formulas.items()
     )
     return f"void judge(Worker*w,const u64*s,u64 print,const u64*ask){{\n{tests}}}\n"

@@ -38,7 +38,7 @@ static struct {
     APART u64 count;
     APART u64 taken, in_memory;
     u64 *met, width, spread, begun, dropped, narrowed;   /* see `goes_on` */
-    u64 limited;                                /* whether a step has left the instance's ranges */
+    u64 limited;                                /* why steps were left out: see `note_limit` */
     pthread_mutex_t lock;
     Hit hits[CLAIMS + 1][KEPT_HITS];
 } E;

@@ -84,7 +84,8 @@ typedef struct Worker {
     u64 t[SMALL ? 1 : FULL];                    /* large states: the next one, made in place */
     Words dirty, held;                          /* written in `t`; not zero in `s` */
     u64 facts[ELEMENTS + 1];                    /* see symmetry.h */
-    int mode, at_wall;
+    int mode, at_wall, lost;                    /* lost: the step has a reading that has no place */
+    struct Case *cases;                         /* see zones.h */
     u32 action, head, tail;
     u64 generated, found, all;                  /* all: with those that differ in names alone */
     u64 ticks, begun, least, again;             /* see `look_at_clock` */
@@ -104,6 +105,8 @@ typedef struct { Action take; u32 number; } Numbered;
 extern SHARED u64 asked[ACTIONS + 1][CW];       /* the claims to look at after each action */
 SHARED void successor(Worker *w, u64 *t, u32 action);
 SHARED void left_range(Worker *w, u64 *t);      /* in its place, if the step has no next state */
+SHARED void note_limit(u64 why);                /* some steps are left out */
+enum { BY_RANGE = 1, BY_OFFSETS = 2 };
 SHARED void look_at_clock(Worker *w);           /* may leave the present state by `late` */
 SHARED void broken(Worker *w, u64 print, u32 claim);
 SHARED void judge(Worker *w, const u64 *s, u64 print, const u64 *ask);

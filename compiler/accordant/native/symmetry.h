@@ -60,6 +60,7 @@ static void add_column(Fact *fact, int about, u64 place) {
 /* Find out what the bits of a word are about. Several workers may do so at once, with one result. */
 static void prepare_word(u32 i) {
     u64 several = 0;
+    for (u32 at = i * 64; i >= ZONE && at < i * 64 + 64; at++) facts[at].key = scrambled(at + 1);
     for (u32 c = 0; c < SYMBOLS; c++) {
         u32 start = cells[c].start, end = start + cells[c].rows * cells[c].width;
         for (u32 at = start > i * 64 ? start : i * 64; at < end && at < i * 64 + 64; at++) {

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from math import prod
+from math import inf, prod
 from typing import assert_never
 
 from accordant.finite.evaluate import carrier
@@ -45,11 +45,13 @@ from accordant.model.term import (
     Var,
     conjuncts,
     free_variables,
+    symbols_of,
 )
 from accordant.native.build import TooLarge
 from accordant.native.collections import Collections
 from accordant.native.integers import Integers
 from accordant.native.layout import SPREAD, WORD, Cells, Layout
+from accordant.native.zones import TIME
 
 Names = Mapping[Var, str]
 """The C names of the variables that have a value."""
@@ -75,6 +77,7 @@ class Terms(ABC):
         self.arrays: dict[str, Sequence[int]] = {}  # the contents of the tables, by name
         self._tables: dict[str, str] = {}
         self._rigid: dict[Symbol, Callable[[Sequence[str]], str]] = {}
+        self._calls = layout.zones.calls if layout.zones else {}
         self._count = 0
 
     @property
@@ -104,7 +107,9 @@ class Terms(ABC):
             case Element(name=name, sort=sort):
                 return str(self.layout.places[sort][name])
             case Apply(symbol=symbol, arguments=arguments):
-                return self.read(symbol, [self.expression(a, names) for a in arguments])
+                values = [self.expression(a, names) for a in arguments]
+                call = self._calls.get(symbol)
+                return self.read(symbol, values) if call is None else call.format(*values)
             case Equal(left=left, right=right) | Iff(left=left, right=right):
                 return f"({self.expression(left, names)}=={self.expression(right, names)})"
             case Not(operand=operand):
@@ -147,7 +152,12 @@ class Terms(ABC):
         return self.expression(self.normalizer.formula(term), names)
 
     def _tests(self, operands: Sequence[Term], names: Names) -> list[str]:
-        return [self.expression(operand, names) for operand in sorted(operands, key=cost_of_test)]
+        def rank(test: Term) -> float:
+            """A comparison of readings may split the zone, so those come last, as written."""
+            return inf if self._calls and TIME in symbols_of(test) else cost_of_test(test)
+
+        ordered = sorted(operands, key=rank)
+        return [self.expression(operand, names) for operand in ordered]
 
     def bit(self, symbol: Symbol, arguments: Sequence[str]) -> str:
         """Return C for the first bit of the value of `symbol` at a row."""

@@ -43,6 +43,8 @@ def initial_states(
             values = ground.carriers[ground.collections.lengths.get(node, INT)]
             allowed = range(values.longest + 1) if isinstance(values, Lists) else values
             circuit.require([[has(INT, node, value) for value in allowed]])
+        for symbol in model.clocks.starts if model.clocks else ():  # whoever asks varies these
+            circuit.require([has(INT, cell, 0)] for cell in ground.free_cells(symbol).values())
     while circuit.solve([], deadline):
         wishes = [has(sort, cell, random.choice(ground.carriers[sort])) for sort, cell in cells]
         circuit.prefer([], random.sample(wishes, len(wishes)), deadline)

@@ -33,6 +33,7 @@ from accordant.native.engine import Engine, Limits, Progress, Stop
 from accordant.native.layout import Layout
 from accordant.native.source import write
 from accordant.native.symmetry import symmetric_sorts
+from accordant.native.zones import Zones
 from accordant.verdict import Step, Trace
 
 _QUICK_SECONDS = 0.7
@@ -98,13 +99,8 @@ class Visit(ABC):
         """Return the claims that are broken where no instance ends, with their executions."""
         found: dict[str, Trace] = {}
         doubted = set()
-        for claim, steps in self._executions():
-            if claim in found:
-                continue
-            trace = replay(self.model, self.start, steps)
-            if trace is None or claim not in violations(self.model, trace):
-                raise ReplayError("an execution to a violating state does not replay")
-            if is_broken(self.model, claim, trace):
+        for claim, trace in self._traces(found):
+            if trace is not None and is_broken(self.model, claim, trace):
                 found[claim] = trace
             else:
                 doubted.add(claim)
@@ -113,6 +109,15 @@ class Visit(ABC):
                 self.unsure[claim] = self.unsure.get(claim, 0) + 1
             self.ignore({claim for claim, times in self.unsure.items() if times >= self.doubts})
         return tuple(found.items())
+
+    def _traces(self, found: Collection[str]) -> Iterator[tuple[str, Trace | None]]:
+        """Yield the claims that are broken and not yet `found`, each with an execution."""
+        for claim, steps in self._executions():
+            if claim not in found:
+                trace = replay(self.model, self.start, steps)
+                if trace is None or claim not in violations(self.model, trace):
+                    raise ReplayError("an execution to a violating state does not replay")
+                yield claim, trace
 
     def save(self, folder: Path) -> bool:
         """Write how far it is, so that a visit of the same instance can go on; whether it did."""
@@ -158,17 +163,28 @@ class NativeVisit(Visit):
         rivals: Rivals | None = None,
         counted: bool = True,
         quick: bool = True,
+        zones: Zones | None = None,
     ) -> None:
         """`symmetric`: whether states that differ in names alone are visited once.
 
         `kept`, `rivals`: see `write`. `counted`: see `symmetric_sorts`. `quick`: whether to begin
-        with a program that compiles sooner, in case there are few states.
+        with a program that compiles sooner, in case there are few states. `zones`: what is
+        compiled in place of the model.
         """
         super().__init__(model, start, claims)
         self._rivals = rivals or self._rivals
+        clocked = {s.arguments[0] for s in model.symbols if s.kind == "clock"}
+        if zones is not None:
+            model, start = zones.model, zones.start
         sorts = symmetric_sorts(model, start, counted=counted) if symmetric else ()
         self.program = write(
-            model, start, claims=claims, kept=kept, symmetric=sorts, rivals=self._rivals
+            model,
+            start,
+            claims=claims,
+            kept=kept,
+            symmetric=[sort for sort in sorts if sort not in clocked],  # a zone names its clocks
+            rivals=self._rivals if zones is None else True,
+            zones=zones,
         )
         self._limits = limits or Limits()
         self._quick = _QUICK_SECONDS
@@ -227,7 +243,7 @@ class NativeVisit(Visit):
 
     def _executions(self) -> Iterator[tuple[str, list[Step]]]:
         for hit in self.engine.hits:
-            steps, state = self._steps(self.engine.path(hit.print))
+            steps, state = self._steps(hit.print)
             if all(p.name != hit.claim for p in self.model.properties):
                 assert hit.action is not None
                 steps.append(
@@ -235,13 +251,18 @@ class NativeVisit(Visit):
                 )
             yield hit.claim, steps
 
-    def _steps(self, path: list[int]) -> tuple[list[Step], Structure]:
-        """Return the steps through states with these fingerprints, and the last state."""
-        layout, state = self.program.layout, self.start
-        bits = layout.pack(state)
-        steps = []
-        for wanted in path:
+    def _path(self, fingerprint: int) -> Iterator[tuple[int, int]]:
+        """Yield the steps to a state: the number of each action, and the bits after it."""
+        bits = self.program.layout.pack(self.program.layout.start)
+        for wanted in self.engine.path(fingerprint):
             number, bits = next(self.engine.successors(bits, wanted))
+            yield number, bits
+
+    def _steps(self, fingerprint: int) -> tuple[list[Step], Structure]:
+        """Return the steps to the state with a fingerprint, and that state."""
+        layout, state = self.program.layout, self.start
+        steps = []
+        for number, bits in self._path(fingerprint):
             step, state = step_to(layout, self._rivals, self.model.actions[number], state, bits)
             steps.append(step)
         return steps, state

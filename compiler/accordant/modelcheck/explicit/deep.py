@@ -17,11 +17,10 @@ from msgspec import structs
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.priority import Rivals
 from accordant.finite.structure import Structure
-from accordant.finite.timed import has_ticks
 from accordant.model.system import Model
 from accordant.modelcheck.enumeration import deep_scopes
 from accordant.modelcheck.explicit.breadth_first import failing_step, step_to
-from accordant.modelcheck.explicit.starts import begin
+from accordant.modelcheck.explicit.searched import Searched, searched
 from accordant.modelcheck.needs import Needs
 from accordant.modelcheck.replay import ReplayError, is_broken, replay, violations
 from accordant.modelcheck.scope import Scope
@@ -49,7 +48,7 @@ _DOUBTS = 3
 class _Instance:
     """An initial state. `seconds`: the CPU time of its `searches`."""
 
-    scope: Scope
+    begun: Searched
     start: Structure
     engine: Novelty
     doubts: Counter[str]
@@ -69,7 +68,7 @@ class DeepSearch:
         self._needs = tuple(needs)
         self._head_start = _HEAD_START
         self._plans: list[Sequence[Scope]] = []
-        self._waiting: list[tuple[Scope, Iterator[Structure]]] = []
+        self._waiting: list[tuple[Searched, Iterator[Structure]]] = []
 
     def violation(self, names: Collection[str], seconds: float) -> tuple[Scope, Reachable] | None:
         """Return an execution that violates one of some claims, with its instance.
@@ -77,7 +76,7 @@ class DeepSearch:
         Raises `ReplayError` if the evaluator disagrees with the compiled code.
         """
         deadline = Deadline(seconds)
-        if not self._claims.issuperset(names) and not has_ticks(self.model):
+        if not self._claims.issuperset(names):
             self._claims, self._instances, self._waiting = self._claims.union(names), [], []
             self._plans = [*deep_scopes(self.model, self._needs)]
         while deadline.remaining > 0 and (instance := self._next(names, deadline)):
@@ -88,8 +87,10 @@ class DeepSearch:
             instance.seconds += time.thread_time() - begun
             if found is not None:
                 trace = self._trace(instance, found)
-                if is_broken(self.model, found.claim, trace):
-                    return instance.scope, Reachable(found.claim, trace, "")
+                if trace is not None and is_broken(self.model, found.claim, trace):
+                    scope = instance.begun.scope
+                    trace = structs.replace(trace, parameters=scope.parameters)
+                    return scope, Reachable(found.claim, trace, "")
                 instance.doubts[found.claim] += 1
         return None
 
@@ -116,30 +117,35 @@ class DeepSearch:
             deadline.check()
             if self._plans:
                 scope, *smaller = self._plans[0]
-                starts = self._starts(scope, deadline)
+                begun = searched(self.model, scope, self._claims, deadline)
+                starts = self._shuffled(begun.starts if begun.without is None else ())
                 del self._plans[0]
             else:
-                (scope, starts), smaller = self._waiting.pop(0), []
+                (begun, starts), smaller = self._waiting.pop(0), []
             try:
                 if (start := next(starts, None)) is not None:
-                    engine = Novelty(self.model, start, self._claims)
-                    self._waiting.append((scope, starts))
-                    return _Instance(scope, start, engine, Counter())
+                    zones = begun.zones(start) if begun.zoned else None
+                    model, first = (zones.model, zones.start) if zones else (begun.model, start)
+                    engine = Novelty(model, first, self._claims, zones)
+                    self._waiting.append((begun, starts))
+                    return _Instance(begun, start, engine, Counter())
             except TooLarge:
                 self._plans[:0] = [smaller] if smaller else []
         return None
 
-    def _starts(self, scope: Scope, deadline: Deadline) -> Iterator[Structure]:
+    def _shuffled(self, given: Iterable[Structure]) -> Iterator[Structure]:
         """Return the initial states in random order, but those with most Byzantine nodes first."""
-        starts, _ = begin(self.model, scope, deadline=deadline)
+        starts = list(given)
         self._chance.shuffle(starts)
         faulty = [byzantine.faulty for byzantine in self.model.byzantine]
         return iter(sorted(starts, key=lambda s: -sum(len(s.relations[f]) for f in faulty)))
 
-    def _trace(self, instance: _Instance, found: Violation) -> Trace:
-        """Return the execution as the evaluator takes it."""
-        model, state, steps = self.model, instance.start, []
+    def _trace(self, instance: _Instance, found: Violation) -> Trace | None:
+        """Return the execution as the evaluator takes it; None if zones have no real times."""
+        model, state, steps = instance.begun.model, instance.start, []
         layout, rivals = instance.engine.layout, Rivals(model)
+        if instance.begun.zoned:
+            return instance.begun.timed(layout, found.steps, found.last, found.claim)
         for number, bits in found.steps:
             step, state = step_to(layout, rivals, model.actions[number], state, bits)
             steps.append(step)
@@ -148,7 +154,7 @@ class DeepSearch:
         trace = replay(model, instance.start, steps)
         if trace is None or found.claim not in violations(model, trace):
             raise ReplayError("an execution to a violating state does not replay")
-        return structs.replace(trace, parameters=instance.scope.parameters)
+        return trace
 
 
 def _open(instance: _Instance, names: Collection[str]) -> list[str]:

@@ -21,8 +21,10 @@ from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda
 from accordant.modelcheck.enumeration import growing_scopes
-from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, NativeVisit, Visit
+from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Visit
 from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.explicit.searched import Searched, searched
+from accordant.modelcheck.explicit.starts import FAR_CLOCKS, SELECTED_TICKS, lacking
 from accordant.modelcheck.explicit.starts import begin as begin
 from accordant.modelcheck.explicit.starts import shortest_bound as shortest_bound
 from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets, minimum_sizes
@@ -30,7 +32,7 @@ from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.scope import TICKS, Scope
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler
-from accordant.native.engine import Limits, Progress, Stop
+from accordant.native.engine import BY_OFFSETS, Limits, Progress, Stop
 from accordant.verdict import Reachable
 
 _PROBING = 60.0
@@ -53,6 +55,7 @@ class Visited:
     `states`: as they are counted by hand; `distinct`: those that differ in more than names.
     `missing` says in words what the instance lacks of what the spec allows, if anything.
     `limited`: whether a step was left out because it would store a value outside its range.
+    `phrases`: see `Searched`.
     """
 
     scope: Scope
@@ -62,6 +65,7 @@ class Visited:
     complete: bool
     missing: str | None = None
     limited: bool = False
+    phrases: tuple[str, ...] = ()
 
 
 Ending: TypeAlias = Literal["done", "broken", "time", "memory", "disk", "interrupted"]
@@ -383,19 +387,17 @@ def _look(
 ) -> Seen:
     deadline = Deadline(None if until is None else until - time.monotonic())
     try:
-        begun, missing = limited(deadline.remaining, partial(begin, model, scope))
+        instance = limited(deadline.remaining, partial(searched, model, scope, options.claims))
     except OutOfTime:
         return Seen(Visited(scope, 0, 0, 0, False), "time")
     found: Broken | None = None
     ending: Ending = "done"
     states = distinct = depth = 0
     unsure: set[str] = set()
-    without, saved, cut = None, False, False
-    for start in begun:
+    without, saved, cut, missing = None, False, False, instance.missing
+    for start in instance.starts:
         try:
-            visit, without = limited(
-                deadline.remaining, partial(_visit, model, scope, start, options)
-            )
+            visit, without = limited(deadline.remaining, partial(_visit, instance, start, options))
         except OutOfTime:
             ending = "time"
             break
@@ -415,27 +417,32 @@ def _look(
         visit.close()
         unsure.update(visit.unsure)
         states, distinct = states + progress.all_states, distinct + progress.states
-        depth, cut = max(depth, progress.depth), cut or bool(progress.limited)
+        depth, cut = max(depth, progress.depth), cut or bool(progress.limited & ~BY_OFFSETS)
+        if instance.zoned and without is not None:
+            missing = lacking(instance.missing, SELECTED_TICKS)
+        elif progress.limited & BY_OFFSETS:
+            missing = lacking(instance.missing, FAR_CLOCKS)
         if ending != "done":
             break
-    visited = Visited(scope, states, distinct, depth, ending == "done", missing, cut)
+    visited = Visited(
+        scope, states, distinct, depth, ending == "done", missing, cut, instance.phrases
+    )
     told = None
     if found is not None:
         trace = replace(found[1], parameters=scope.parameters)
-        told = Reachable(found[0], trace, shortest_bound(model, scope, begun))
+        told = Reachable(found[0], trace, instance.bound(model))
     return Seen(visited, ending, told, frozenset(unsure), without, saved)
 
 
 def _visit(
-    model: Model, scope: Scope, start: Structure, options: ExploreOptions
+    instance: Searched, start: Structure, options: ExploreOptions
 ) -> tuple[Visit, str | None]:
     """Return a visit, and if it is not the native engine's, why not."""
     try:
-        limits = Limits(memory=options.memory)
-        return NativeVisit(model, start, options.claims, limits, options.symmetric), None
+        return instance.native(start, Limits(memory=options.memory), options.symmetric), None
     except NoCompiler as error:
-        ticks = dict(scope.sizes).get(TICKS)
-        return EvaluatedVisit(model, start, options.claims, ticks=ticks), str(error)
+        ticks = dict(instance.scope.sizes).get(TICKS)
+        return EvaluatedVisit(instance.model, start, options.claims, ticks=ticks), str(error)
 
 
 def _run(

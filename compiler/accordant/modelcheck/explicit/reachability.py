@@ -20,11 +20,12 @@ from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
-from accordant.modelcheck.explicit.starts import begin, shortest_bound
+from accordant.modelcheck.explicit.searched import Searched, searched
+from accordant.modelcheck.explicit.starts import FAR_CLOCKS
 from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets
-from accordant.modelcheck.scope import Scope, with_range
+from accordant.modelcheck.scope import Scope
 from accordant.native.build import NoCompiler, TooLarge
-from accordant.native.engine import Limits, Stop
+from accordant.native.engine import BY_OFFSETS, Limits, Stop
 from accordant.verdict import Explored, Reachable, Skipped
 
 _TURNS = (
@@ -54,7 +55,7 @@ _INDUCTION_SECONDS = 1.0
 class _Instance:
     """An instance, and how far its search is.
 
-    `begun`: its initial states. `visits`: of the first of them, one after the other, in the pass
+    `visits`: of the first initial states of what has `begun`, one after the other, in the pass
     `turn`, which has used `seconds`. `states`, `distinct`: the most that a pass has seen. `gap`:
     why these are not all states, if they are not. `unsure`: claims that were not decided there.
     """
@@ -62,9 +63,8 @@ class _Instance:
     scope: Scope
     turn: int = 0
     seconds: float = 0.0
-    begun: Sequence[Structure] = ()
+    begun: Searched | None = None
     visits: list[Visit] = field(default_factory=list)
-    missing: str | None = None
     states: int = 0
     distinct: int = 0
     gap: str | None = "out of time"
@@ -111,7 +111,7 @@ class Sweep:
         self._spent = 0.0
         self._compiles = True
         self._broken: dict[str, Reachable] = {}
-        self._scopes: dict[str, tuple[Scope, Sequence[Structure]]] = {}
+        self._scopes: dict[str, tuple[Searched, Structure]] = {}
 
     def begin_with(self, scopes: Iterable[Scope]) -> None:
         """Visit some instances before the others, unless they were visited already."""
@@ -156,8 +156,9 @@ class Sweep:
         """
         complete, partial = [], []
         for instance in sorted(self._instances.values(), key=lambda one: one.states):
-            if instance.states and self._can_fail(instance.scope, None if name is None else [name]):
-                sizes, gap = self._describe(instance.scope), instance.gap
+            asked = None if name is None else [name]
+            if instance.begun and instance.states and self._can_fail(instance.scope, asked):
+                sizes, gap = instance.begun.describe(self.model), instance.gap
                 if name in instance.unsure or (name is None and instance.unsure):
                     gap = gap or "the instance lacks further values"
                 if gap is None:
@@ -168,18 +169,19 @@ class Sweep:
 
     def shortest(self, found: Reachable, seconds: float) -> tuple[Scope, Reachable]:
         """Return the instance of an execution found here, and a shortest one if possible."""
-        (scope, begun), start = self._scopes[found.name], found.trace.states[0]
+        begun, start = self._scopes[found.name]
+        scope = begun.scope
         if found.bound or seconds <= 0:
             return scope, found
         deadline = Deadline(seconds)
-        visit = NativeVisit(self.model, start, self._claims, self.limits)
+        visit = begun.native(start, self.limits)
         visit.deadline = deadline
         visit.pass_by(())
         while deadline.remaining > 0:
             stop, broken = visit.run(deadline.remaining)
             trace = dict(broken).get(found.name)
             if trace is not None:
-                bound = shortest_bound(self.model, scope, begun)
+                bound = begun.bound(self.model)
                 found = Reachable(
                     found.name, structs.replace(trace, parameters=scope.parameters), bound
                 )
@@ -200,9 +202,6 @@ class Sweep:
     def _can_fail(self, scope: Scope, names: Collection[str] | None) -> bool:
         asked = self._needs if names is None else names
         return any(meets(scope, self._needs.get(name, {})) for name in asked)
-
-    def _describe(self, scope: Scope) -> str:
-        return with_range(self.model, scope).describe(self.model)
 
     def _turn(self, instance: _Instance, names: Collection[str] | None, deadline: Deadline) -> bool:
         """Go on with the turn of an instance; return whether that has ended."""
@@ -240,22 +239,22 @@ class Sweep:
         Once one of `names` is broken it pauses: nobody may ask for another claim.
         """
         width, most = _TURNS[instance.turn]
-        if not instance.begun:
-            instance.begun, instance.missing = begin(self.model, instance.scope, deadline=deadline)
+        if instance.begun is None:
+            instance.begun = searched(self.model, instance.scope, self._claims, deadline)
+        begun, starts = instance.begun, instance.begun.starts
         share = min(most - instance.seconds, deadline.remaining)
-        seconds, before, ends = share / max(1, len(instance.begun)), deadline.remaining, set[Stop]()
+        seconds, before, ends = share / max(1, len(starts)), deadline.remaining, set[Stop]()
         limits, visits = replace(self.limits, width=width), instance.visits
         used = time.process_time()
-        for number, start in enumerate(instance.begun):
+        for number, start in enumerate(starts):
             end = Stop.LIMIT
             if number == len(visits):
-                visits.append(self._ready(EvaluatedVisit(self.model, start, self._claims, _FEW)))
-            if not instance.turn or isinstance(visits[number], NativeVisit):
+                visits.append(self._ready(EvaluatedVisit(begun.model, start, self._claims, _FEW)))
+            if not (instance.turn or begun.zoned) or isinstance(visits[number], NativeVisit):
                 end = self._go_on(instance, number, names, seconds, deadline)
             if end is Stop.LIMIT and isinstance(visits[number], EvaluatedVisit):
-                quick = instance.distinct < _MANY * len(instance.begun)
-                native = NativeVisit(self.model, start, self._claims, limits, quick=quick)
-                visits[number] = self._ready(native)
+                quick = instance.distinct < _MANY * len(starts)
+                visits[number] = self._ready(begun.native(start, limits, quick=quick))
                 end = self._go_on(instance, number, names, seconds, deadline)
             ends.add(end)
             instance.count()
@@ -269,9 +268,9 @@ class Sweep:
         wider = Stop.TIME in ends or any(visit.progress.narrowed for visit in visits)
         full = not {Stop.MEMORY, Stop.DISK, Stop.LIMIT}.isdisjoint(ends)
         instance.finished = not (wider or full)
-        instance.gap = "out of memory" if full else "out of time" if wider else _gap(instance)
+        instance.gap = "out of memory" if full else "out of time" if wider else _gap(begun, visits)
         if instance.gap is None and visits:
-            self.whole.append(Explored(self._describe(instance.scope), instance.states))
+            self.whole.append(Explored(begun.describe(self.model), instance.states))
         instance.turn = instance.turn + 1 if wider and not full else len(_TURNS)
         instance.close()
         return ends
@@ -291,15 +290,16 @@ class Sweep:
     ) -> Stop:
         """Go on with one visit, past what is broken but not asked for; return why it ended."""
         deadline, visit, scope = Deadline(seconds), instance.visits[number], instance.scope
-        visit.deadline = latest
+        visit.deadline, begun = latest, instance.begun
+        assert begun is not None
         while True:
             stop, broken = visit.run(deadline.remaining)
             for claim, trace in broken:
                 narrowed = visit.progress.narrowed
-                bound = "" if narrowed else shortest_bound(self.model, scope, instance.begun)
+                bound = "" if narrowed else begun.bound(self.model)
                 found = Reachable(claim, structs.replace(trace, parameters=scope.parameters), bound)
                 if claim not in self._broken:
-                    self._broken[claim], self._scopes[claim] = found, (scope, instance.begun)
+                    self._broken[claim], self._scopes[claim] = found, (begun, visit.start)
             if stop is not Stop.BROKEN:
                 return stop
             visit.pass_by([claim for claim, _ in broken])
@@ -307,12 +307,14 @@ class Sweep:
                 return Stop.TIME
 
 
-def _gap(instance: _Instance) -> str | None:
+def _gap(instance: Searched, visits: Sequence[Visit]) -> str | None:
     """Return what is left out of an instance although its visits have come to their end."""
     if instance.missing is not None:
         return f"without {instance.missing}"
-    if any(visit.progress.limited for visit in instance.visits):
+    if any(visit.progress.limited & BY_OFFSETS for visit in visits):
+        return f"without {FAR_CLOCKS}"
+    if any(visit.progress.limited for visit in visits):
         return "limited by the range of integers or lists"
-    if any(visit.progress.dropped for visit in instance.visits):
+    if any(visit.progress.dropped for visit in visits):
         return "not past the violation of another property"
     return None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from accordant.deadline import Deadline
+from accordant.finite.ranges import renewed
 from accordant.finite.rigid import all_sets
 from accordant.finite.structure import Structure, Value
 from accordant.finite.timed import has_ticks
@@ -12,23 +13,37 @@ from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import INT, Sort
+from accordant.modelcheck.explicit.few_values import FewValues
 from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.instance import owners, small_sets
 from accordant.modelcheck.scope import Scope, carriers, with_range
+
+SELECTED_TICKS, FAR_CLOCKS = "other amounts of time or clock offsets", "clocks that nearly agree"
+"""What a search of a timed instance may lack: without zones, and with them."""
 
 _SETS = 256
 """How many sets of one type there may be in an instance, for all of them to be there."""
 
 
 def begin(
-    model: Model, scope: Scope, *, in_turn: bool = False, deadline: Deadline | None = None
+    model: Model,
+    scope: Scope,
+    *,
+    in_turn: bool = False,
+    deadline: Deadline | None = None,
+    few: FewValues | None = None,
+    zoned: bool = False,
 ) -> tuple[list[Structure], str | None]:
     """Return the initial states of an instance, and in words what it lacks, if anything.
 
     `in_turn`: ordered values are owned by one node after the other, as code makes them.
+    `few`: the values of some integers. `zoned`: zones stand for all ticks and first readings.
     Raises `OutOfTime`.
     """
     known: dict[Sort, tuple[Value, ...]] = dict(carriers(model, scope))
+    if few is not None and few.values:
+        known = renewed({**known, INT: tuple(sorted(few.values.union(scope.integers(model))))}, {})
+        model = few.impose(model)
     missing = None
     for declaration in model.sorts_of(SetSort):
         every = all_sets(declaration.element, known, _SETS)
@@ -40,10 +55,16 @@ def begin(
     parameters = dict(scope.parameters)
     if not are_all(model, known, parameters, deadline=deadline):
         missing = "other constants"
-    if has_ticks(model):
-        missing = " or ".join(filter(None, (missing, "other amounts of time or clock offsets")))
+    if has_ticks(model) and not zoned:
+        missing = lacking(missing, SELECTED_TICKS)
     owned = owners(model, known) if in_turn else None
-    return list(starts(model, known, parameters, owned, deadline=deadline)), missing
+    found = starts(model, known, parameters, owned, deadline=deadline, offsets=not zoned)
+    return list(found), missing
+
+
+def lacking(*things: str | None) -> str | None:
+    """Return in words what an instance lacks, if anything."""
+    return " or ".join(dict.fromkeys(filter(None, things))) or None
 
 
 def shortest_bound(model: Model, scope: Scope, begun: Collection[Structure]) -> str:

@@ -1,0 +1,140 @@
+"""An instance as the explicit-state search for safety has it: with few values, and with zones."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import groupby, islice
+
+from accordant.deadline import Deadline
+from accordant.finite.structure import Structure
+from accordant.finite.timed import has_ticks
+from accordant.model.system import Model
+from accordant.modelcheck.explicit.breadth_first import NativeVisit
+from accordant.modelcheck.explicit.few_values import few_values
+from accordant.modelcheck.explicit.starts import begin
+from accordant.modelcheck.scope import TICKS, Scope, with_range
+from accordant.native.build import TooLarge, compiler
+from accordant.native.engine import Limits
+from accordant.native.layout import Layout
+from accordant.native.zones import Zones, with_zones
+from accordant.verdict import Trace
+
+_TICKS = 2
+"""The ticks of an instance with zones whose scope does not say."""
+
+_TRIES = 3
+"""How many violations of a claim on one level the solver is asked to find real times for."""
+
+
+@dataclass(frozen=True, slots=True)
+class Searched:
+    """The `model` of an instance and its initial states. `missing`: see `begin`.
+
+    `zoned`: whether time is searched with zones; if time passes and it is not, `without` says why.
+    `phrases` describe what the scope does not.
+    """
+
+    model: Model
+    scope: Scope
+    claims: Collection[str] | None
+    starts: Sequence[Structure]
+    missing: str | None
+    phrases: tuple[str, ...]
+    zoned: bool = False
+    without: str | None = None
+
+    def describe(self, model: Model) -> str:
+        """Return the instance in words. `model` is the one that it was made from."""
+        return ", ".join((with_range(model, self.scope).describe(model), *self.phrases))
+
+    def bound(self, model: Model) -> str:
+        """Say among which executions one is a shortest that a whole visit from one start found."""
+        others = "" if len(self.starts) == 1 else " from the same initial state"
+        others += " with the selected ticks" * (has_ticks(model) and not self.zoned)
+        return f"with {self.describe(model)}, no execution{others} has fewer steps"
+
+    def zones(self, start: Structure) -> Zones:
+        """Return the instance of one initial state with zones. Raises `TooLarge`."""
+        return with_zones(self.model, start, self.claims, self.scope.size(TICKS))
+
+    def native(
+        self, start: Structure, limits: Limits, symmetric: bool = True, quick: bool = True
+    ) -> NativeVisit:
+        """Return a visit by the native engine. Raises `NoCompiler`."""
+        if self.without is not None:
+            raise TooLarge(self.without)
+        if self.zoned:
+            return _ZoneVisit(self, start, limits, symmetric, quick)
+        return NativeVisit(self.model, start, self.claims, limits, symmetric, quick=quick)
+
+    def timed(
+        self, layout: Layout, steps: Sequence[tuple[int, int]], last: int | None, claim: str
+    ) -> Trace | None:
+        """Return the real execution of some steps with zones, if there is one.
+
+        `steps`: numbers of actions, and the bits after each. `last`: where an assertion fails.
+        """
+        from accordant.modelcheck.bmc.real_times import with_real_times  # loads Z3
+
+        assert layout.zones is not None
+        names = layout.zones.originals
+        states = [
+            Structure(
+                state.carriers,
+                {names[s]: rows for s, rows in state.relations.items() if s in names},
+                {names[s]: table for s, table in state.functions.items()},
+            )
+            for state in (layout.start, *(layout.unpack(bits) for _, bits in steps))
+        ]
+        numbers = [number for number, _ in steps]
+        if last is not None and all(p.name != claim for p in self.model.properties):
+            numbers.append(last)
+        actions = [self.model.actions[number] for number in numbers]
+        return with_real_times(self.model, self.scope, actions, states, claim)
+
+
+def searched(
+    model: Model, scope: Scope, claims: Collection[str] | None, deadline: Deadline | None = None
+) -> Searched:
+    """Return an instance in which some claims, or all, are checked. Raises `OutOfTime`."""
+    few = few_values(model, scope)
+
+    def instance(zoned: bool) -> Searched:
+        starts, missing = begin(model, scope, deadline=deadline, few=few, zoned=zoned)
+        phrases = tuple(few.describe())
+        return Searched(few.impose(model), scope, claims, starts, missing, phrases, zoned)
+
+    if model.clocks is None or not has_ticks(model) or compiler() is None:
+        return instance(False)
+    found = instance(True)
+    time = "any tick lengths, unrounded clocks" + " at steady rates" * bool(model.clocks.drift[0])
+    sizes = dict(scope.sizes)
+    ticked = replace(scope, sizes=tuple({**sizes, TICKS: sizes.get(TICKS, _TICKS)}.items()))
+    found = replace(found, scope=ticked, phrases=(time, *found.phrases))
+    try:
+        for start in found.starts[:1]:
+            found.zones(start)
+    except TooLarge as error:
+        return replace(instance(False), without=str(error))
+    return found
+
+
+class _ZoneVisit(NativeVisit):
+    """A visit of symbolic states. A violation for which there are no real times is only a doubt."""
+
+    def __init__(
+        self, instance: Searched, start: Structure, limits: Limits, symmetric: bool, quick: bool
+    ) -> None:
+        self._instance, zones = instance, instance.zones(start)
+        super().__init__(
+            instance.model, start, instance.claims, limits, symmetric, quick=quick, zones=zones
+        )
+
+    def _traces(self, found: Collection[str]) -> Iterator[tuple[str, Trace | None]]:
+        layout = self.program.layout
+        for claim, hits in groupby(self.engine.hits, lambda hit: hit.claim):
+            for hit in islice(hits, _TRIES):
+                if claim not in found:
+                    steps = list(self._path(hit.print))
+                    yield claim, self._instance.timed(layout, steps, hit.action, claim)

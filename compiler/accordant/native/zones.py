@@ -1,0 +1,568 @@
+"""A model with clocks as one without, whose readings are finitely many symbolic values.
+
+Each class of integers that holds readings becomes an enum of plain values and of triples: a clock,
+an instant and an offset (see zones.h). Each comparison of readings becomes a call into the zone. A
+tick adds an instant, and forgets those that no stored reading refers to.
+
+The search then covers each execution, with any lengths of ticks and any first readings, in which:
+
+- at each tick, stored readings refer to no more instants than the instance has ticks;
+- each clock keeps one rate, the least or the greatest;
+- no comparison depends on the rounding of clocks to milliseconds;
+- readings are equal only where they are the same triple, or `=` compares those of one clock.
+
+It also has executions that are not real, so a violation counts only once it has real times.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+from functools import reduce
+from itertools import accumulate, product
+from math import gcd, lcm
+from typing import TypeAlias, cast
+
+from msgspec.structs import replace
+
+from accordant.finite.bounds import contributes
+from accordant.finite.integer_classes import IntegerClasses, Place, Slot, result_of
+from accordant.finite.integers import inputs
+from accordant.finite.structure import Row, Structure
+from accordant.finite.timed import timed_symbols
+from accordant.model.clocks import REAL_TIME, Ticked, is_clock
+from accordant.model.forms import instantiate, lift_conditionals, negation_normal, rebuild
+from accordant.model.sorts import EnumSort
+from accordant.model.system import (
+    Action,
+    Content,
+    Forged,
+    Model,
+    Received,
+    Requested,
+    TimedOut,
+    Update,
+)
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    INT,
+    ZERO,
+    And,
+    Apply,
+    Arithmetic,
+    AtMost,
+    Element,
+    Equal,
+    Ite,
+    Join,
+    Number,
+    Operation,
+    Or,
+    Quantified,
+    Sort,
+    Sum,
+    Symbol,
+    Term,
+    Var,
+    arithmetic,
+    calculate,
+    conjunction,
+    conjuncts,
+    equal,
+    free_variables,
+    ite,
+    subterms,
+    symbols_of,
+)
+from accordant.native.build import TooLarge
+
+TIME = Symbol("time passes", (), BOOL, mutable=True)
+"""What a tick changes and each comparison reads, so that their dependence shows in the terms."""
+
+_Held: TypeAlias = tuple[Symbol | None, int]
+"""The clock symbol of a reading, or None for a plain value, and an offset."""
+
+_Form: TypeAlias = tuple[tuple[int, Term], ...]
+"""A sum of terms with their factors."""
+
+_ROUNDS, _OFFSETS = 8, 64
+"""How often offsets are added up, and how many a class has. A step that needs more is left out."""
+
+_CLOCKS, _INSTANTS, _OFFSET, _FACTOR, _BOUND = 20, 16, 1 << 38, 1 << 22, 1 << 55
+"""What zones.h has room for."""
+
+_BRANCHES = 256
+
+
+class Unsupported(TooLarge):
+    """The model does something with a reading that zones cannot express; the message says what."""
+
+
+@dataclass(frozen=True, slots=True)
+class Zones:
+    """An instance without clocks, and what its C needs.
+
+    `originals`: of its symbols. `calls`: C for the symbols that no structure interprets, with
+    numbered fields for the arguments. `readings`: of each new sort, C for the value at a place and
+    for the place of a value. `text` follows zones.h, and `sizes` precede it.
+    """
+
+    model: Model
+    start: Structure
+    originals: Mapping[Symbol, Symbol]
+    calls: Mapping[Symbol, str]
+    readings: Mapping[Sort, tuple[str, str]]
+    words: int
+    sizes: Mapping[str, int]
+    text: str
+
+
+def compares(action: Action) -> set[Term]:
+    """Return the conjuncts of a guard that depend on time, and the contents' variables that do."""
+    found: set[Term] = set()
+    for content in action.contents:
+        if TIME in symbols_of(content.formula) or found & free_variables(content.formula):
+            found.update(content.variables)
+    parts = conjuncts(action.guard)
+    return found | {p for p in parts if TIME in symbols_of(p) or found & free_variables(p)}
+
+
+def with_zones(model: Model, start: Structure, claims: Collection[str] | None, ticks: int) -> Zones:
+    """Return the instance of `start` with some claims, or all. Raises `TooLarge`."""
+    timed = timed_symbols(model)
+    model = replace(
+        model,
+        properties=tuple(p for p in model.properties if claims is None or p.name in claims),
+        actions=tuple(_inlined(action, timed, claims) for action in model.actions),
+    )
+    return _Translation(model, start, ticks + 1).zones()
+
+
+def _inlined(action: Action, timed: Collection[Symbol], claims: Collection[str] | None) -> Action:
+    """Return an action in which no parameter names a timed term: that may be no single reading."""
+    values: dict[Var, Term] = {}
+    for variable, value in action.definitions.items():
+        value = instantiate(value, values)
+        if variable.sort == INT and not symbols_of(value).isdisjoint(timed):
+            values[variable] = value
+
+    def put(term: Term) -> Term:
+        return instantiate(term, values) if values else term
+
+    asserted = (a for a in action.assertions if claims is None or a.name in claims)
+    contents = (c for c in action.contents if values.keys().isdisjoint(c.variables))
+    return replace(
+        action,
+        parameters=tuple(p for p in action.parameters if p not in values),
+        contents=tuple(replace(c, formula=put(c.formula)) for c in contents),
+        updates=tuple(replace(u, value=put(u.value)) for u in action.updates),
+        assertions=tuple(replace(a, formula=put(a.formula)) for a in asserted),
+        **{name: put(getattr(action, name)) for name in ("guard", "assumption", "sets", "above")},
+    )
+
+
+class _Translation:
+    def __init__(self, model: Model, start: Structure, instants: int) -> None:
+        assert model.clocks is not None
+        self._model, self._start, self._layout = model, start, model.clocks
+        self._instants, self._classes = instants, IntegerClasses(model)
+        clocks = [symbol for symbol in model.symbols if symbol.kind == "clock"]
+        self._nodes = {clock: len(start.carriers[clock.arguments[0]]) for clock in clocks}
+        *firsts, self._clocks = accumulate(self._nodes.values(), initial=0)
+        self._first = dict(zip(clocks, firsts, strict=True))
+        if self._clocks > _CLOCKS or instants > _INSTANTS:
+            raise TooLarge(f"zones have up to {_CLOCKS} clocks and {_INSTANTS - 1} ticks")
+        self._amount: Var | None = None
+        self._refuse_other_uses()
+        self._held = self._values_held()
+        order = sorted(self._classes.timed, key=str)
+        self._sorts = {slot: Sort(f"reading {number}") for number, slot in enumerate(order)}
+        self._calls: dict[Symbol, str] = {}
+        self._cap = 0
+
+    # --- what classes hold ----------------------------------------------------------------------
+
+    def _refuse_other_uses(self) -> None:
+        classes = self._classes
+        for owner, column in (slot for whole in classes.timed for slot in classes.slots(whole)):
+            if isinstance(owner, Sort) or (isinstance(owner, Symbol) and not owner.mutable):
+                raise Unsupported("a reading is inside a list, a map, a set's value or a constant")
+            if isinstance(owner, Symbol) and owner.result != BOOL and column != result_of(owner)[1]:
+                raise Unsupported(f"a reading is a key of {owner}")
+        for action in (a for a in self._model.actions if not isinstance(a.trigger, TimedOut)):
+            if any(classes.find((action.name, v)) in classes.timed for v in inputs(action)):
+                raise Unsupported(f"an input of {action.name} stands in for a reading")
+        if any(classes.is_timed(*operand) for operand in classes.operands):
+            raise Unsupported("a reading is summed or is an index")
+
+    def _values_held(self) -> dict[Slot, set[_Held]]:
+        """Return the values of each class. If one is missing, the instance reports a limit."""
+        classes, start = self._classes, self._start
+        held: dict[Slot, set[_Held]] = {}
+        for symbol in self._model.symbols:
+            if symbol.result == BOOL:
+                rows: Iterable[Row] = start.relations[symbol] if INT in symbol.arguments else ()
+            else:
+                rows = [(*row, value) for row, value in start.functions[symbol].items()]
+            for row, (column, sort) in product(rows, enumerate((*symbol.arguments, symbol.result))):
+                if sort == INT and isinstance(value := row[column], int):
+                    held.setdefault(classes.find((symbol, column)), set()).add((None, value))
+        for action in (a for a in self._model.actions if not isinstance(a.trigger, TimedOut)):
+            for variable in inputs(action):
+                own = held.setdefault(classes.find((action.name, variable)), set())
+                own.update(self._allowed(action, variable))
+        for _ in range(_ROUNDS):
+            for slot, place, term in classes.sources:
+                if slot in classes.timed or isinstance(term, Number):
+                    found = self._values(held, place, term)
+                else:
+                    found = self._range
+                every = sorted(held.get(slot, set()) | found, key=lambda v: (abs(v[1]), str(v)))
+                held[slot] = set(every[: _OFFSETS if slot in classes.timed else None])
+        return held
+
+    @property
+    def _range(self) -> set[_Held]:
+        return {(None, cast(int, value)) for value in self._start.carriers[INT]}
+
+    def _allowed(self, action: Action, variable: Var) -> set[_Held]:
+        """Return the values of an input, without those that a part of the guard rules out."""
+        own = conjunction(p for p in conjuncts(action.guard) if free_variables(p) == {variable})
+        return {v for v in self._range if instantiate(own, {variable: Number(v[1])}) != FALSE}
+
+    def _values(self, held: Mapping[Slot, set[_Held]], place: Place, term: Term) -> set[_Held]:
+        if (clock := self._clock(term)) is not None:
+            return {(clock[0].symbol, 0)}
+        match term:
+            case Number(value=value):
+                return {(None, value)}
+            case Ite(then=then, otherwise=otherwise):
+                return self._values(held, place, then) | self._values(held, place, otherwise)
+            case Arithmetic(operator=operator, left=left, right=right):
+                pairs = product(*(self._values(held, place, side) for side in (left, right)))
+                return {(a or b, calculate(operator, x, y)) for (a, x), (b, y) in pairs}
+            case _:
+                slot = self._classes.of(place, term)
+                if slot in self._classes.timed:
+                    return held.get(cast(Slot, slot), set())
+                stored = slot is not None and not isinstance(term, Operation)
+                return (held.get(cast(Slot, slot)) if stored else None) or self._range
+
+    def _clock(self, term: Term) -> tuple[Apply, bool, int] | None:
+        """Return the clock that a term reads, whether after the tick, and its units."""
+        units = self._layout.units
+        if isinstance(term, Arithmetic) and (term.operator, term.right) == ("//", Number(units)):
+            found = self._clock(term.left)
+            return None if found is None or found[2] == 1 else (*found[:2], 1)
+        if isinstance(term, Arithmetic) and term.operator == "+" and is_clock(term.left):
+            later = self._amount in free_variables(term.right)
+            return (cast(Apply, term.left), True, units) if later else None
+        return (cast(Apply, term), False, units) if is_clock(term) else None
+
+    def _carrier(self, slot: Slot) -> list[int]:
+        """Return the values of a class as zones.h has them. An absent option has the first."""
+        found = {0}
+        for clock, offset in self._held[slot]:
+            if abs(offset) >= _OFFSET:
+                raise TooLarge(f"a time of {offset:,} milliseconds is too long for zones")
+            nodes = (
+                range(self._first[clock], self._first[clock] + self._nodes[clock]) if clock else ()
+            )
+            tags = [1 + n * (self._instants + 1) + i for n in nodes for i in range(self._instants)]
+            found.update((tag << 40) + offset for tag in tags or [0])
+        return sorted(found, key=abs)
+
+    # --- terms ----------------------------------------------------------------------------------
+
+    def _sort(self, slot: Slot, sort: Sort) -> Sort:
+        return self._sorts.get(self._classes.find(slot), sort) if sort == INT else sort
+
+    def _symbol(self, symbol: Symbol) -> Symbol:
+        columns = enumerate((*symbol.arguments, symbol.result))
+        *arguments, result = (self._sort((symbol, column), sort) for column, sort in columns)
+        return replace(symbol, arguments=tuple(arguments), result=result)
+
+    def _variables(self, place: Place, variables: Iterable[Var]) -> tuple[Var, ...]:
+        return tuple(Var(v.name, self._sort((place, v), v.sort)) for v in variables)
+
+    def _call(self, text: str, result: Sort, *arguments: Term) -> Apply:
+        symbol = Symbol(text, tuple(a.sort for a in arguments), result, mutable=False)
+        self._calls[symbol] = text
+        return Apply(symbol, arguments)
+
+    def _term(self, place: Place, term: Term) -> Term:
+        """Translate a formula, or a term that is not timed or is a copy."""
+        match term:
+            case Var():
+                return self._variables(place, (term,))[0]
+            case Apply(symbol=symbol) if symbol.kind != "clock":
+                new = self._symbol(symbol)
+                row = zip(new.arguments, term.arguments, strict=True)
+                return Apply(new, tuple(self._as(sort, place, one) for sort, one in row))
+            case Equal() | AtMost() if term.left.sort == INT and self._is_timed(place, term):
+                if (bound := self._classes.binding(place, term)) is not None:
+                    variable = self._term(place, bound[0])
+                    return equal(variable, self._as(variable.sort, place, bound[1]))
+                branches = [_BRANCHES]
+                form = ((1, term.left), (-1, term.right))
+                return self._compare(place, isinstance(term, Equal), form, (), branches)
+            case Quantified() | Sum() | Join():
+                self._refuse_unguarded(place, term)
+                variables = self._variables(place, term.variables)
+                return replace(term, variables=variables, body=self._term(place, term.body))
+            case Apply():
+                raise Unsupported("a clock is read in a way that zones cannot express")
+            case _:
+                return rebuild(term, lambda child: self._term(place, child))
+
+    def _is_timed(self, place: Place, atom: Equal | AtMost) -> bool:
+        return any(self._classes.is_timed(place, side) for side in (atom.left, atom.right))
+
+    def _refuse_unguarded(self, place: Place, binder: Quantified | Sum | Join) -> None:
+        """Refuse a variable that is compared with readings, unless it needs only stored values."""
+        atoms = [
+            p for p in subterms(binder.body) if isinstance(p, AtMost) and self._is_timed(place, p)
+        ]
+        compared = {v for atom in atoms for v in free_variables(atom) if v.sort == INT}
+        if not (variables := compared.intersection(binder.variables)):
+            return
+        positive = not isinstance(binder, Quantified) or binder.kind == "exists"
+        body = binder.body if isinstance(binder, Quantified) else contributes(binder.body)
+        body = negation_normal(lift_conditionals(body), positive)
+        if not all(_guards(body, variable) for variable in variables):
+            raise Unsupported("a variable ranges over the integers between two readings")
+
+    def _as(self, sort: Sort, place: Place, term: Term) -> Term:
+        """Translate a term that flows into a slot of a sort."""
+        if term.sort != INT or sort == INT or self._classes.of(place, term) is not None:
+            return self._term(place, term)
+        if isinstance(term, Ite):
+            branches = (self._as(sort, place, one) for one in (term.then, term.otherwise))
+            return ite(self._term(place, term.condition), *branches)
+        if term == ZERO:
+            return Element("0", sort)
+        return self._call(f"{_name(sort)}_place(w,{{0}})", sort, self._value(place, term, True))
+
+    def _value(self, place: Place, term: Term, whole: bool = False) -> Term:
+        """Return a reading plus an offset, or a plain value, as an integer of zones.h."""
+        if (found := self._clock(term)) is not None:
+            clock, later, units = found
+            if units == 1 or (whole and clock.arguments[0].sort == REAL_TIME):
+                return self._reading(place, clock, later)
+        if not self._classes.is_timed(place, term):
+            return self._term(place, term)
+        match term:
+            case Ite(condition=condition, then=then, otherwise=otherwise):
+                branches = (self._value(place, one) for one in (then, otherwise))
+                return ite(self._term(place, condition), *branches)
+            case Arithmetic(operator="+" | "-" as operator, left=left, right=right):
+                timed = [self._classes.is_timed(place, side) for side in (left, right)]
+                if timed == [True, False] or (timed, operator) == ([False, True], "+"):
+                    return arithmetic(operator, self._value(place, left), self._value(place, right))
+            case Var() | Apply() if not is_clock(term):
+                copy = self._term(place, term)
+                return self._call(f"{_name(copy.sort)}[{{0}}]", INT, copy)
+            case _:
+                pass
+        raise Unsupported("a stored value is computed from readings, and is not one plus an offset")
+
+    def _reading(self, place: Place, clock: Apply, later: bool) -> Term:
+        text = f"READING({self._first[clock.symbol]}+{{0}},{'NEXT' if later else 0})"
+        return self._call(text, INT, self._term(place, clock.arguments[0]))
+
+    def _compare(self, place: Place, same: bool, left: _Form, done: _Form, room: list[int]) -> Term:
+        """Return that `left` plus `done`, which has no arithmetic on readings, is at most zero."""
+        if not left:
+            room[0] -= 1
+            if room[0] < 0:
+                raise Unsupported("a comparison of readings has too many conditionals")
+            return self._comparison(place, same, done)
+        (factor, term), rest = left[0], left[1:]
+
+        def then(*terms: tuple[int, Term]) -> Term:
+            return self._compare(place, same, (*terms, *rest), done, room)
+
+        match term if self._clock(term) is None else None:
+            case Ite() if self._classes.is_timed(place, term):
+                branches = (then((factor, one)) for one in (term.then, term.otherwise))
+                return ite(self._term(place, term.condition), *branches)
+            case Arithmetic(operator="+" | "-"):
+                return then(
+                    (factor, term.left), (factor if term.operator == "+" else -factor, term.right)
+                )
+            case Arithmetic(operator="*", right=Number(value=value)):
+                return then((factor * value, term.left))
+            case Arithmetic() if self._classes.is_timed(place, term):
+                raise Unsupported("a reading is divided")
+            case _:
+                return self._compare(place, same, rest, (*done, (factor, term)), room)
+
+    def _comparison(self, place: Place, same: bool, form: _Form) -> Term:
+        timed: list[tuple[int, Term]] = []
+        plain: list[tuple[int, Term]] = []
+        low = high = literal = 0
+        for factor, term in form:
+            values, clock = self._values(self._held, place, term), self._clock(term)
+            if isinstance(term, Number):
+                literal += factor * term.value
+            elif clock is not None:
+                timed.append((factor * clock[2], self._reading(place, *clock[:2])))
+            elif self._classes.is_timed(place, term):
+                exact = any(one and one.arguments == (REAL_TIME,) for one, _ in values)
+                timed.append((factor * self._layout.units**exact, self._value(place, term)))
+            else:
+                plain.append((factor, self._term(place, term)))
+            offsets = [factor * offset for _, offset in values] or [0]
+            low, high = low + min(offsets), high + max(offsets)
+        common = gcd(literal, *(factor for factor, _ in (*timed, *plain))) or 1
+        factors = [factor // common for factor, _ in timed]
+        if any(abs(factor) > _FACTOR for factor in factors):
+            raise TooLarge("a reading is multiplied by too large a number for zones")
+        least = min((abs(factor) for factor, _ in timed if factor), default=common)
+        self._cap = max(self._cap, -(-max(abs(low), abs(high)) // least))
+        parts = (arithmetic("*", term, Number(factor // common)) for factor, term in plain)
+        rest = reduce(
+            lambda a, b: arithmetic("+", a, b), parts, cast(Term, Number(literal // common))
+        )
+        fields = "".join(f"{{{number + 2}}}," for number in range(len(timed)))
+        arrays = (
+            f"(const Int[]){{{{{items}0}}}}"
+            for items in ("".join(f"{f}," for f in factors), fields)
+        )
+        text = f"compare(w,{int(same)},{len(timed)},{','.join(arrays)},{{1}})"
+        return self._call(text, BOOL, Apply(TIME, ()), rest, *(term for _, term in timed))
+
+    # --- the whole ------------------------------------------------------------------------------
+
+    def _update(self, place: Place, update: Update) -> Update:
+        symbol = self._symbol(update.symbol)
+        value = self._as(symbol.result, place, update.value)
+        return Update(symbol, self._variables(place, update.formals), value)
+
+    def _action(self, action: Action, stored: Iterable[Symbol]) -> Action:
+        place, trigger = action.name, action.trigger
+        if isinstance(trigger, Ticked):
+            if any(update.symbol.kind != "clock" for update in action.updates):
+                raise Unsupported("a property with `old` reads a clock")
+            self._amount = trigger.amount
+            bounds = (
+                p
+                for p in conjuncts(action.guard)
+                if free_variables(p) != {trigger.amount} or symbols_of(p)
+            )
+            guard = self._term(place, conjunction(bounds))
+            self._amount = None
+            moved = tuple(_unchanged(symbol) for symbol in (TIME, *stored))
+            return replace(action, parameters=(action.node,), guard=guard, updates=moved)
+        if isinstance(trigger, Received | Requested | TimedOut | Forged):
+            fields = (
+                replace(f, variables=self._variables(place, f.variables)) for f in trigger.fields
+            )
+            trigger = replace(trigger, fields=tuple(fields))
+        return replace(
+            action,
+            trigger=trigger,
+            parameters=self._variables(place, action.parameters),
+            choices=tuple(
+                replace(c, variables=self._variables(place, c.variables)) for c in action.choices
+            ),
+            contents=tuple(
+                Content(self._variables(place, c.variables), self._term(place, c.formula))
+                for c in action.contents
+            ),
+            updates=tuple(self._update(place, update) for update in action.updates),
+            assertions=tuple(
+                replace(a, formula=self._term(place, a.formula)) for a in action.assertions
+            ),
+            **{
+                name: self._term(place, getattr(action, name))
+                for name in ("guard", "assumption", "sets", "above")
+            },
+        )
+
+    def zones(self) -> Zones:
+        model, start = self._model, self._start
+        originals = {self._symbol(s): s for s in model.symbols if s.kind not in ("clock", "start")}
+        stored = [new for new, old in originals.items() if new != old]
+        carriers = {sort: self._carrier(slot) for slot, sort in self._sorts.items()}
+        names = {sort: tuple(map(str, values)) for sort, values in carriers.items()}
+        new = replace(
+            model,
+            sorts=(*model.sorts, *(EnumSort(sort, elements) for sort, elements in names.items())),
+            symbols=(TIME, *originals),
+            axioms=(),
+            initial=(),
+            actions=tuple(self._action(action, stored) for action in model.actions),
+            properties=tuple(
+                replace(p, formula=self._term(p.name, p.formula)) for p in model.properties
+            ),
+            clocks=None,
+        )
+
+        def row(sorts: Iterable[Sort], values: Row) -> Row:
+            return tuple(str(v) if s in names else v for s, v in zip(sorts, values, strict=True))
+
+        relations = {
+            s: frozenset(row(s.arguments, r) for r in start.relations[old])
+            if s != old
+            else start.relations[old]
+            for s, old in originals.items()
+            if s.result == BOOL
+        }
+        functions = {
+            s: {key: row((s.result,), (value,))[0] for key, value in start.functions[old].items()}
+            for s, old in originals.items()
+            if s.result != BOOL
+        }
+        first = Structure({**start.carriers, **names}, {TIME: frozenset(), **relations}, functions)
+        readings = {s: (f"{_name(s)}[{{0}}]", f"{_name(s)}_place(w,{{0}})") for s in carriers}
+        text = "".join(_tables(sort, values) for sort, values in carriers.items())
+        words = 1 + (self._instants + self._clocks) ** 2
+        return Zones(new, first, originals, self._calls, readings, words, self._sizes(), text)
+
+    def _sizes(self) -> dict[str, int]:
+        slow, fast = self._layout.rates
+        real = [first for clock, first in self._first.items() if clock.arguments == (REAL_TIME,)]
+        period = lcm(slow, fast, (slow + fast) // 2 if real else 1)
+        period *= -(-1000 * fast // period)  # a unit is at most a microsecond
+        cap = self._cap * period // slow
+        if cap >= _BOUND or period >= _BOUND:
+            raise TooLarge("the durations are too long for zones with so small a drift")
+        sizes = {"INSTANTS": self._instants, "CLOCKS": self._clocks, "REAL_CLOCK": (*real, -1)[0]}
+        return sizes | {"SLOW_RATE": slow, "FAST_RATE": fast, "PERIOD": period, "CAP": cap}
+
+
+def _name(sort: Sort) -> str:
+    return sort.name.replace(" ", "")
+
+
+def _tables(sort: Sort, values: list[int]) -> str:
+    cases = "".join(f"case {value}ll:return {place};" for place, value in enumerate(values))
+    return (
+        f"static const Int {_name(sort)}[]={{{','.join(f'{value}ll' for value in values)}}};\n"
+        f"static int {_name(sort)}_place(Worker*w,Int x){{switch(x){{{cases}}}"
+        "note_limit(BY_RANGE);w->lost=1;return 0;}\n"
+    )
+
+
+def _unchanged(symbol: Symbol) -> Update:
+    row = tuple(Var(f"column {number}", sort) for number, sort in enumerate(symbol.arguments))
+    return Update(symbol, row, Apply(symbol, row))
+
+
+def _guards(formula: Term, variable: Var) -> bool:
+    """Whether a formula in negation normal form holds only of stored or named values."""
+    match formula:
+        case And(operands=operands):
+            return any(_guards(operand, variable) for operand in operands)
+        case Or(operands=operands):
+            return all(_guards(operand, variable) for operand in operands)
+        case Quantified(kind="exists", body=body):
+            return _guards(body, variable)
+        case Apply(arguments=arguments):
+            return variable in arguments
+        case Equal(left=left, right=right):
+            return variable in (left, right)
+        case _:
+            return False
