@@ -3,14 +3,13 @@
     python -m benchmarks.explore [--threads N] [--tlc tla2tools.jar benchmarks/tlc/TwoPhase.tla]
 
 Each instance is visited twice: every state one by one, and those that differ in more than names.
-TLC runs with two workers on a module that has its configuration beside it.
+TLC runs with two workers on a module that has its configuration beside it. `benchmarks.rivals`
+compares whole commands, with compilation and memory.
 """
 
 from __future__ import annotations
 
 import argparse
-import re
-import subprocess
 import time
 from collections.abc import Mapping
 from pathlib import Path
@@ -20,6 +19,8 @@ from accordant.modelcheck.explicit.sample import instance
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.source import write
 from accordant.native.symmetry import symmetric_sorts
+
+from benchmarks.rivals.tools import run_tlc
 
 ROOT = Path(__file__).parents[1]
 INSTANCES: tuple[tuple[str, Mapping[str, int]], ...] = (
@@ -52,13 +53,10 @@ def visit(path: Path, sizes: Mapping[str, int], threads: int, symmetric: bool) -
 def tlc(jar: Path, module: Path) -> str:
     """Return the same of TLC."""
     begun = time.perf_counter()
-    command = ["java", "-XX:+UseParallelGC", "-cp", str(jar), "tlc2.TLC", "-workers", "2"]
-    done = subprocess.run([*command, str(module)], capture_output=True, text=True, check=False)
+    states = run_tlc(jar, module, "-workers", "2")
     seconds = time.perf_counter() - begun
-    found = re.findall(r"(\d+) distinct states found", done.stdout.replace(",", ""))
-    if not found:
-        return f"TLC says nothing of states:\n{done.stdout}{done.stderr}"
-    states = int(found[-1])  # the others are on the way
+    if isinstance(states, str):
+        return f"TLC did not finish: {states}"
     return f"{states:>10,} states in {seconds:6.2f} s, {states / seconds:>10,.0f} a second"
 
 

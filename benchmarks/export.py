@@ -9,8 +9,6 @@ exit code is 1 if a count or a verdict differs.
 from __future__ import annotations
 
 import argparse
-import re
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -19,6 +17,8 @@ import accordant
 from accordant import library
 from accordant.options.kinds import sizes_of
 from accordant.pipeline.export import to_tla, write
+
+from benchmarks.rivals.tools import run_tlc
 
 INSTANCES = {
     "causal_broadcast": "Node=2,Value=1,Number=2",
@@ -53,21 +53,7 @@ INSTANCES = {
 }
 """An instance of each bundled spec that TLC finishes in seconds."""
 
-
-def tlc(jar: Path, module: Path, seconds: float) -> int | str:
-    """Return the number of distinct states, `violated`, or else what went wrong."""
-    java = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx1g", "-Xss16m"]
-    command = [*java, "-cp", str(jar.resolve()), "tlc2.TLC", module.name]
-    try:
-        printed = subprocess.run(
-            command, cwd=module.parent, capture_output=True, text=True, timeout=seconds, check=False
-        ).stdout
-    except subprocess.TimeoutExpired:
-        return "out of time"
-    if "No error has been found" in printed:
-        return int(re.findall(r"(\d+) distinct states found", printed.replace(",", ""))[-1])
-    violated = re.search(r"Invariant \w+ is violated|first argument of Assert evaluated", printed)
-    return "violated" if violated else printed[printed.find("rror") - 1 :][:1500]
+JAVA = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx1g", "-Xss16m")
 
 
 def compare(jar: Path, name: str, size: str, seconds: float) -> bool:
@@ -83,7 +69,8 @@ def compare(jar: Path, name: str, size: str, seconds: float) -> bool:
     states = sum(instance.states for instance in result.instances)
     ours = {"done": states, "broken": "violated"}.get(result.data["ending"], "unfinished")
     with tempfile.TemporaryDirectory() as directory:
-        theirs = tlc(jar, write(exported.files, Path(directory))[0], seconds)
+        module = write(exported.files, Path(directory))[0]
+        theirs = run_tlc(jar, module, java=JAVA, seconds=seconds)
     verdict = "same" if ours == theirs else "DIFFERENT"
     print(f"{name:26}{ours:>9} {theirs:>9}  {verdict}  {exported.size}", flush=True)
     return ours == theirs

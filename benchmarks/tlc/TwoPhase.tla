@@ -1,5 +1,5 @@
 ---- MODULE TwoPhase ----
-\* The model of tests/native/two_phase_tla.accord, for benchmarks/explore.py.
+\* The model of tests/native/two_phase_tla.accord, for benchmarks.explore and benchmarks.rivals.
 CONSTANT RM
 VARIABLES rm, tm, prepared, sent
 

@@ -1,0 +1,1 @@
+"""Accordant, TLC and SPIN on the same models."""
