@@ -75,7 +75,7 @@ def paxos(acceptors: int, values: int, states: int) -> Instance:
 
 MODELS = {
     "two_phase": (two_phase(6, 50_816), two_phase(8, 1_745_408), two_phase(9, 10_340_352)),
-    "raft": (raft(2, 2, 127_668), raft(3, 2, 2_911_717), raft(3, 4, 13_000_000)),
+    "raft": (raft(2, 2, 127_668), raft(3, 2, 2_911_717), raft(3, 4, 13_594_681)),
     "paxos": (paxos(2, 3, 19_417), paxos(3, 3, 2_234_341), paxos(4, 2, 11_101_233)),
 }
 """The instances of each model, in the order of `SIZES`."""
