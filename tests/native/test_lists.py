@@ -48,7 +48,7 @@ def parsed(folder: Path, text: str) -> Model:
     [
         ("mirror", {"Follower": 1, "Command": 2, INT.name: 2}, True),
         ("raft", {"Node": 3, "Command": 1, "Term": 2, "list Entry": 1}, True),
-        ("clocks", {"Node": 2}, False),  # nodes are keys of a map in a message
+        ("clocks", {"Node": 2}, True),  # nodes are keys of a map in a message
         ("batches", {"Node": 3}, True),
     ],
 )

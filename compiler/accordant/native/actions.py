@@ -137,7 +137,8 @@ class Actions:
                 holds = writer.formula(claim, known)
                 lines.append(f"if(ASKED({place})&&!{holds})broken(w,w->print,{place});")
             lines.append("BEGIN;int outside=0;" if limited else "BEGIN;")
-            lines += [self._update(update, known) for update in updates]
+            each = "if(!outside){{{}}}" if layout.ranged else "{}"  # lists outside their range cost
+            lines += [each.format(self._update(update, known)) for update in updates]
             if limited:
                 lines.append("if(outside)left_range(w,t);else ")
             lines.append(f"end_case(w,t,{number});" if zoned else f"END({number});")

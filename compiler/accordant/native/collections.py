@@ -23,6 +23,9 @@ from accordant.native.layout import Layout
 _ROWS = 1 << 16
 """Different elements or entries at most that the values of a range may have."""
 
+_TABLED = 1 << 16
+"""Cells at most in the tables of one range; see `fill_tables`."""
+
 
 class Collections:
     """The list and map sorts of an instance."""
@@ -46,7 +49,11 @@ class Collections:
     def text(self) -> str:
         """The table `ranges`. Raises `TooLarge`."""
         ranges = ",".join(map(self._range, self._declared)) or "{0}"
-        return f"static const Range ranges[]={{{ranges}}};\n"
+        filled = "".join(f"fill_tables(ranges+{number});" for number in self.numbers.values())
+        return (
+            f"static const Range ranges[]={{{ranges}}};\n"
+            f"__attribute__((constructor))static void fill_all(void){{{filled}}}\n"
+        )
 
     def _range(self, sort: Sort) -> str:
         """Return a `Range`. Of a sort that is only computed with, all values are in the pool."""
@@ -67,7 +74,10 @@ class Collections:
         table = f"(const Int[]){{{','.join((*cells, '0'))}}}"
         about = f"(const short[]){{{''.join(f'{self.about(s)},' for s in columns)}0}}"
         numbers = (int(is_map), len(columns), keys, len(rows), size, longest, base)
-        return f"{{{','.join(map(str, numbers))},{table},{about}}}"
+        most = values.keys if rows and isinstance(values, Maps) else longest
+        tabled = min(size, _TABLED // (1 + most * len(columns))) if most < 256 else 0
+        room = f"(u8[{tabled + 1}]){{0}},(Int[{tabled * most * len(columns) + 1}]){{0}}"
+        return f"{{{','.join(map(str, numbers))},{table},{about},{tabled},{most},{room}}}"
 
     def _rows(self, sort: Sort) -> list[Row]:
         carriers = self._layout.start.carriers

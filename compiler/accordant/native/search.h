@@ -19,7 +19,7 @@ void broken(Worker *w, u64 print, u32 claim) {
     pthread_mutex_unlock(&E.lock);
 }
 
-INLINE void settle(Worker *w, const u64 *t, u64 print, u64 from, u64 names, u32 action) {
+INLINE void settle(Worker *w, const u64 *t, u64 print, u64 from, u64 names, u32 action, u64 words) {
     if (!enter(print, from)) return;
     w->all += names;
     w->found++;
@@ -32,14 +32,12 @@ INLINE void settle(Worker *w, const u64 *t, u64 print, u64 from, u64 names, u32 
             return;
         }
     }
-    if (goes_on(t, print)) store(w, t, print);
+    if (goes_on(t, print)) store(w, t, print, words);
 }
 
-static void settle_waiting(Worker *w) {
-    while (w->head != w->tail) {
-        Waiting *next = &w->waiting[w->head++ % WAITING];
-        settle(w, next->state, next->print, next->from, next->names, next->action);
-    }
+static void settle_next(Worker *w) {
+    Waiting *next = &w->waiting[w->head++ % WAITING];
+    settle(w, next->state, next->print, next->from, next->names, next->action, next->words);
 }
 
 static void other_use(Worker *w, const u64 *t, u64 print, u32 action);
@@ -102,17 +100,15 @@ void successor(Worker *w, u64 *t, u32 action) {
     } else if (print && print != w->print) {
         u64 level = E.depth + 1 < LAST_TAG ? E.depth + 1 : LAST_TAG;
         u64 from = level << TAG_SHIFT | (w->print & FROM);
-        if (SMALL) {                            /* its slot is on the way from memory meanwhile */
+        if (QUEUED) {                           /* its slot is on the way from memory meanwhile */
             __builtin_prefetch(&E.table[print & E.mask], 1);
-            if (w->tail - w->head == WAITING) {
-                Waiting *next = &w->waiting[w->head++ % WAITING];
-                settle(w, next->state, next->print, next->from, next->names, next->action);
-            }
+            if (w->tail - w->head == WAITING) settle_next(w);
             Waiting *last = &w->waiting[w->tail++ % WAITING];
             last->print = print, last->from = from, last->names = names, last->action = action;
-            memcpy(last->state, t, SMALL ? W * 8 : 8);
+            last->words = FIRST_WORDS(w);
+            memcpy(last->state, t, sizeof last->state);
         } else {
-            settle(w, t, print, from, names, action);
+            settle(w, t, print, from, names, action, FIRST_WORDS(w));
         }
     }
     end_step(w, t);
@@ -122,8 +118,8 @@ static u64 empty_print;                         /* of the state whose words are 
 
 /* Compute of `s` what the fingerprints of its successors start from. */
 static void sum_up(Worker *w) {
-    w->raw = SMALL ? fingerprint(w->s) : empty_print;
-    if (!SMALL) EACH_WORD(i, &w->held) w->raw ^= of_word(0, i) ^ of_word(w->s[i], i);
+    w->raw = !SYMMETRIC ? w->print : SMALL ? fingerprint(w->s) : empty_print;
+    if (SYMMETRIC && !SMALL) EACH_WORD(i, &w->held) w->raw ^= of_word(0, i) ^ of_word(w->s[i], i);
 #if SYMMETRIC
     if (SMALL) return sum_facts(w->facts, w->s);
     memset(w->facts, 0, sizeof w->facts);
@@ -190,7 +186,7 @@ static void *work(void *argument) {
                 free_block(block);
         }
     }
-    settle_waiting(w);
+    while (w->head != w->tail) settle_next(w);
     __atomic_add_fetch(&E.count, w->found, __ATOMIC_RELAXED);
     w->found = 0;
     return 0;
@@ -239,15 +235,7 @@ int run(double time, int hurry) {
             if (!E.level_states) return DONE;
         }
         E.stop = E.full = E.problem = 0;
-        if (E.level_states < 512 || E.threads == 1) {
-            for (int i = 0; i < E.threads; i++) work(E.workers[i]);
-        } else {
-            pthread_t threads[64];
-            for (int i = 1; i < E.threads; i++)
-                pthread_create(&threads[i], 0, work, E.workers[i]);
-            work(E.workers[0]);
-            for (int i = 1; i < E.threads; i++) pthread_join(threads[i], 0);
-        }
+        in_parallel(work, E.level_states >= 512);
         if (E.problem) return E.problem;
         if (E.full && !grow()) return MEMORY;
         if (seconds() > E.until && !(E.hit && level_is_done())) return RUNNING;
@@ -273,7 +261,7 @@ int begin(u64 table_memory, u64 frontier_memory, int threads, int file, int keep
     E.width = (width + 63) / 64 * 64;           /* `met` has whole words */
     E.spread = 1;
     if (width) E.met = calloc(E.width / 64, 8);
-    E.mask = (1 << 16) - 1;
+    E.mask = PART - 1;
     E.table = new_table(E.mask + 1);
     memcpy(asked, touches, sizeof asked);
 #if SYMMETRIC
@@ -294,7 +282,7 @@ int begin(u64 table_memory, u64 frontier_memory, int threads, int file, int keep
     }
     E.first = print;
     enter(print, 1);
-    store(w, first_state, print);
+    store(w, first_state, print, FIRST_WORDS(w));
     no_words(&w->dirty);
     E.count = 1;
     w->found = 0;
@@ -315,6 +303,9 @@ void end(void) {
     for (u64 i = 0; i < E.next.count; i++) free_block(E.next.all[i]);
     for (u64 i = 0; i < E.kept.count; i++) free_block(E.kept.all[i]);
     free(E.met), free(E.now.all), free(E.next.all), free(E.kept.all);
+#if SYMMETRIC
+    forget_facts();
+#endif
     if (E.table) munmap(E.table, (E.mask + 1) * sizeof(Slot));
     memset(&E, 0, sizeof E);
 }

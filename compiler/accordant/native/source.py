@@ -19,7 +19,7 @@ from accordant.finite.priority import Rivals
 from accordant.finite.ranges import collection_sorts, sorts_inside
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
-from accordant.model.sorts import IntegerSort, OpaqueSort, RoleSort
+from accordant.model.sorts import IntegerSort, MapSort, OpaqueSort, RoleSort
 from accordant.model.system import (
     Action,
     Crashed,
@@ -35,7 +35,7 @@ from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
 from accordant.native.actions import Actions, Function
 from accordant.native.build import TooLarge
 from accordant.native.layout import WORD, Cells, Layout
-from accordant.native.symmetry import ABOUT, most_elements
+from accordant.native.symmetry import most_elements
 from accordant.native.writer import Writer
 from accordant.native.zones import Zones
 
@@ -67,8 +67,9 @@ _RANGE = 1 << 30
 _OPAQUE = -1
 """How novelty.h knows a column of opaque values."""
 
-_LARGE = 30_000
-"""Characters of actions and claims from which on they are written in two files."""
+_SEARCH = 6_000
+"""Characters of actions and claims that take as long to compile as the search. With more, there
+are two files."""
 
 
 @dataclass(frozen=True)
@@ -105,7 +106,8 @@ def write(
         sparse = _is_sparse(layout)
     elements = sum(map(layout.size, symmetric))
     sizes = {"SYMMETRIC": int(bool(elements)), "ELEMENTS": elements}
-    sizes["ABOUT"] = max(ABOUT, most_elements(model, layout.start, symmetric))
+    sizes["ABOUT"] = max(1, most_elements(model, layout.start, symmetric))
+    sizes["DEPTH"] = 1 + len(model.sorts_of(MapSort))
 
     def main(writer: Writer) -> str:
         telling = _array("const u64 telling[FULL]", _words(layout, _telling(layout), sparse))
@@ -322,7 +324,7 @@ def _files(
         "const Numbered actions[FUNCTIONS]", (f"{{{f.name},{f.number}}}" for f in functions)
     )
     parts = [[*(f.text for f in functions), judge]]
-    if sum(map(len, parts[0])) > _LARGE:
+    if sum(map(len, parts[0])) > _SEARCH:
         parts = _halves(parts[0])
     first, *others = ("\n".join((head, common, *part, "")) for part in parts)
     return first + calls + main, *others
@@ -369,11 +371,12 @@ def _judge(writer: Writer, formulas: Mapping[str, Term], numbers: Mapping[str, i
 
 
 def _halves(texts: Iterable[str]) -> list[list[str]]:
-    """Distribute texts over two files of about the same length."""
-    parts: list[list[str]] = [[], []]
+    """Distribute texts over two files that take equally long, the first of them with the search."""
+    first, second = list[str](), list[str]()
     for text in sorted(texts, key=len, reverse=True):
-        min(parts, key=lambda part: sum(map(len, part))).append(text)
-    return parts
+        longer = _SEARCH + sum(map(len, first)) > sum(map(len, second))
+        (second if longer else first).append(text)
+    return [first, second]
 
 
 def _array(declaration: str, values: Iterable[str]) -> str:

@@ -10,6 +10,7 @@
 #define PAIRS(n) (2 + (n) + ((n) + 1) / 2)      /* words of a sparse state of which n are not zero */
 #define RECORD (SMALL ? W + 1 : SPARSE ? PAIRS(W) : W + D + 1) /* words of a state in a block at most */
 #define BLOCK (RECORD * 4 > 8192 && !SPARSE ? RECORD * 4 : 8192) /* or more, for one sparse state */
+#define PART (1 << 16)                          /* slots of the first table */
 #define KEPT_HITS 32
 #define MANY (1 << 16)                          /* ticks of a state before it may be left */
 #define TAG_SHIFT 52
@@ -27,7 +28,7 @@ enum { SEARCH, WALK, LIST };                    /* what a worker does with the s
 enum { RUNNING, DONE, HIT, MEMORY, DISK, LIMIT };
 
 static struct {
-    Slot *table; u64 mask, most, limit, first;
+    Slot *table, *larger; u64 mask, moved, most, limit, first;
     Blocks now, next, kept;
     u64 depth, level_states, frontier_memory;
     int64_t file_end;
@@ -58,17 +59,38 @@ static Slot *new_table(u64 slots) {
     return table;
 }
 
+/* Call a function for each worker: in threads, if that is `worthwhile`. */
+static void in_parallel(void *(*function)(void *), int worthwhile) {
+    pthread_t threads[64];
+    int started = 1;
+    while (worthwhile && started < E.threads && !pthread_create(&threads[started], 0, function, E.workers[started]))
+        started++;
+    function(E.workers[0]);
+    for (int i = started; i < E.threads; i++) function(E.workers[i]);
+    for (int i = 1; i < started; i++) pthread_join(threads[i], 0);
+}
+
+/* Move parts of the table to one of twice the size, until none is left. */
+static void *move_slots(void *unused) {
+    for (u64 part; (part = __atomic_fetch_add(&E.moved, PART, __ATOMIC_RELAXED)) <= E.mask;)
+        for (const Slot *old = E.table + part; old < E.table + part + PART; old++)
+            for (u64 j = old->print, none = 0; old->print; j++, none = 0) {
+                Slot *slot = E.larger + (j & (2 * E.mask + 1));
+                if (!__atomic_compare_exchange_n(&slot->print, &none, old->print, 0, __ATOMIC_RELAXED, __ATOMIC_RELAXED))
+                    continue;
+                slot->from = old->from;
+                break;
+            }
+    return 0;
+}
+
 static int grow(void) {
     u64 slots = (E.mask + 1) * 2;
     if (slots * sizeof(Slot) > E.most) return 0;
-    Slot *table = new_table(slots);
+    Slot *table = E.larger = new_table(slots);
     if (!table) return 0;
-    for (u64 i = 0; i <= E.mask; i++) {
-        if (!E.table[i].print) continue;
-        u64 j = E.table[i].print & (slots - 1);
-        while (table[j].print) j = (j + 1) & (slots - 1);
-        table[j] = E.table[i];
-    }
+    E.moved = 0;
+    in_parallel(move_slots, E.mask > 4 * PART);
     munmap(E.table, (E.mask + 1) * sizeof(Slot));
     E.table = table;
     E.mask = slots - 1;
@@ -152,8 +174,10 @@ static int load_block(Block *block) {
 }
 
 /* Write a state to the next level. Of a large one, of which `held` and `dirty` say where it may be
-   other than zero, only those words are kept. */
-static void store(Worker *w, const u64 *t, u64 print) {
+   other than zero, only those words are kept. For the first 64 `words` says so, since a successor
+   may have waited. */
+#define FIRST_WORDS(w) ((w)->held.bits[0] | (w)->dirty.bits[0])
+static void store(Worker *w, const u64 *t, u64 print, u64 words) {
     Block *block = w->out;
     u64 most = SPARSE ? PAIRS(w->held.count + w->dirty.count) : RECORD;
     if (!block || block->used + most > block->size) {
@@ -181,7 +205,7 @@ static void store(Worker *w, const u64 *t, u64 print) {
         to += D;
         for (u32 d = 0; d < D; d++) {
             u64 now = 0;
-            for (u64 some = w->held.bits[d] | w->dirty.bits[d]; some; some &= some - 1) {
+            for (u64 some = d ? w->held.bits[d] | w->dirty.bits[d] : words; some; some &= some - 1) {
                 u32 i = d * 64 + FIRST(some);
                 if (t[i]) now |= some & -some, *to++ = t[i];
             }

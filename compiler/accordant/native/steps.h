@@ -29,12 +29,13 @@ typedef int64_t Int;
 #define LISTED SPARSE                           /* whether a set of words lists its members */
 #endif
 #define SMALL (W <= FEW)
+#define QUEUED (SMALL || (W <= 64 && !SPARSE))  /* whether successors are copied, to wait for memory */
 #define D ((W + 63) / 64)                       /* words with a bit for each word of a state */
 #define CW ((CLAIMS + 63) / 64 + 1)             /* words with a bit for each claim */
 #define WAITING 16                              /* successors that wait for memory */
 #define RECENT (1 << 14)                        /* states that a worker remembers to have seen */
 
-typedef struct { u64 print, from, names; u32 action; u64 state[SMALL ? W : 1]; } Waiting;
+typedef struct { u64 print, from, names, words; u32 action; u64 state[QUEUED ? W : 1]; } Waiting;
 typedef struct Block Block;
 
 /* A sparse state is stored as its words that are not zero, with their numbers. Only a worker has it

@@ -7,10 +7,12 @@
    set is a fact about some elements (nodes, values) that the instance can't tell apart. The colour
    of an element is the sum of the facts about it alone, and, as long as two have the same, of those
    it shares with others, which stand for these with their colours. Where all colours are different,
-   the coloured facts say what the state is but for names. So they do where two elements of one
-   colour can be exchanged without changing the state. Where they can't, each of them is given a
-   colour of its own in turn, and the least result counts. (Brendan McKay, Practical Graph
-   Isomorphism, 1981.) */
+   the coloured facts say what the state is but for names. Elements of one colour that can be
+   exchanged without changing the state get different colours in any order. Where they can't, each
+   of them is given a colour of its own in turn, and the least result counts. (Brendan McKay,
+   Practical Graph Isomorphism, 1981.)
+
+   The entries of a map have no order. So each entry is hashed alone, and the map is their sum. */
 
 INLINE u64 of_word(u64 x, u32 i) { return scrambled(x + (i + 1) * 0x9E3779B97F4A7C15ull); }
 
@@ -22,59 +24,81 @@ static u64 fingerprint(const u64 *s) {
 
 #if SYMMETRIC
 
-/* Written for the instance: ABOUT, how many elements one fact is about at most; `cells`, where the
+/* Written for the instance: ABOUT, how often one fact mentions elements at most; DEPTH, one more
+   than maps are nested; `cells`, where the
    bits of each symbol are; and `same_sort`, the first element of the sort of each element. What a
    column is `about` is the number of the first element of its sort, 0 if that is not symmetric, and
    -1 - n for the lists or maps of `ranges[n]` if they hold symmetric elements. */
 
-typedef struct { u64 key; u8 count, at[ABOUT]; } Fact;
-static Fact facts[W * 64];
+/* `weight`: a hash of where in a fact an element stands. Entries open before and close after it. */
+typedef struct { u64 weight; u8 element, opens, closes; } Mention;
+
+/* `key`: a hash of the fact without its elements. `count`: 1 if it mentions only one, however often. */
+typedef struct { u64 key; u32 count, nested; Mention at[ABOUT]; } Fact;
+
+static Fact *facts[W];                          /* by word; see `prepare_word` */
 static u64 shared[W];                           /* bits that are about several elements */
 static int any_shared = SPARSE;
-static u8 prepared[W];
 
-/* Add a column's value to a fact. Its elements count by the order in which they first occur. */
-static void add_column(Fact *fact, int about, u64 place) {
+/* Return a hash of a column's value without its elements. Add these to `fact`, if there is one. */
+static u64 add_column(Fact *fact, int about, u64 place, u64 path) {
     if (about > 0) {
-        u32 element = about + place, again = 0;
-        if (element > ELEMENTS || same_sort[element] != about) return; /* a bit that pads a value */
-        while (again < fact->count && fact->at[again] != element) again++;
-        fact->key = scrambled(fact->key + again + 1);
-        if (again == fact->count) fact->at[fact->count++] = element;
-        return;
+        u32 element = about + place;
+        if (element > ELEMENTS || same_sort[element] != about) return 0; /* a bit that pads a value */
+        if (fact) fact->at[fact->count++] = (Mention){scrambled(path) | 1, element};
+        return 0;
     }
 #if RANGES
     const Range *r = ranges + (about ? -1 - about : 0);
     if (about && place < r->size) {
-        u32 count = length_of(0, r, place);
-        fact->key = scrambled(fact->key + count + 77);
-        for (u32 i = 0; i < count; i++)
+        u64 key = 0;
+        for (u32 i = 0, count = length_of(0, r, place); i < count; i++) {
+            u64 row = r->is_map ? 1 : i + 1;
+            u32 first = fact ? fact->count : 0;
             for (int k = 0; k < r->columns; k++)
-                add_column(fact, r->about[k], element_at(0, r, place, i, k));
-        return;
+                row = scrambled(row + add_column(0, r->about[k], element_at(0, r, place, i, k), 0));
+            for (int k = 0; k < r->columns && fact; k++)
+                add_column(fact, r->about[k], element_at(0, r, place, i, k), scrambled(path + row) + k);
+            if (fact && r->is_map && fact->count > first + 1)
+                fact->at[first].opens++, fact->at[fact->count - 1].closes++, fact->nested = 1;
+            key += row;
+        }
+        return scrambled(key + 77);
     }
 #endif
-    fact->key = scrambled(fact->key + place + 77);
+    return scrambled(place + 77);
 }
 
 /* Find out what the bits of a word are about. Several workers may do so at once, with one result. */
-static void prepare_word(u32 i) {
+static const Fact *prepare_word(u32 i) {
+    Fact *own = calloc(64, sizeof(Fact)), *other = 0;
     u64 several = 0;
-    for (u32 at = i * 64; i >= ZONE && at < i * 64 + 64; at++) facts[at].key = scrambled(at + 1);
+    if (!own) abort();
+    for (u32 b = 0; i >= ZONE && b < 64; b++) own[b].key = scrambled(i * 64 + b + 1);
     for (u32 c = 0; c < SYMBOLS; c++) {
         u32 start = cells[c].start, end = start + cells[c].rows * cells[c].width;
         for (u32 at = start > i * 64 ? start : i * 64; at < end && at < i * 64 + 64; at++) {
-            u32 row = (at - start) / cells[c].width, b = (at - start) % cells[c].width;
-            Fact fact = {scrambled((c + 1) * 0x9E3779B97F4A7C15ull + b + 1), 0, {0}};
-            for (u32 k = 0; k < cells[c].columns; k++)
-                add_column(&fact, cells[c].about[k], row / cells[c].strides[k] % cells[c].sizes[k]);
-            facts[at] = fact;
-            several |= (u64)(fact.count > 1) << (at & 63);
+            u32 row = (at - start) / cells[c].width, b = (at - start) % cells[c].width, alone = 1;
+            Fact *fact = own + at % 64;
+            fact->key = scrambled((c + 1) * 0x9E3779B97F4A7C15ull + b + 1);
+            for (u32 k = 0; k < cells[c].columns; k++) {
+                u32 place = row / cells[c].strides[k] % cells[c].sizes[k];
+                fact->key = scrambled(fact->key + add_column(fact, cells[c].about[k], place, fact->key) + 1);
+            }
+            for (u32 k = 1; k < fact->count; k++) alone &= fact->at[k].element == fact->at[0].element;
+            if (fact->count && alone) fact->count = fact->at[0].weight = 1;
+            several |= (u64)(fact->count > 1) << at % 64;
         }
     }
     shared[i] = several;
     if (!SPARSE && several) any_shared = 1;
-    __atomic_store_n(&prepared[i], 1, __ATOMIC_RELEASE);
+    if (__atomic_compare_exchange_n(&facts[i], &other, own, 0, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)) return own;
+    return free(own), other;
+}
+
+static void forget_facts(void) {
+    for (u32 i = 0; i < W; i++)
+        if (facts[i]) free(facts[i]), facts[i] = 0;
 }
 
 /* Most words of sparse states are never used: those are prepared when their facts are first counted. */
@@ -82,21 +106,24 @@ static void prepare_facts(void) {
     for (u32 i = 0; i < W && !SPARSE; i++) prepare_word(i);
 }
 
-INLINE u64 in_place(u64 x, u32 place) { return x * (2 * place + 0x9E3779B97F4A7C15ull); }
-
 /* Add a word's facts to the sums, or take them away. */
 INLINE void count_facts(u64 *sums, u64 word, u32 i, u64 sign) {
-    if (SPARSE && word && !__atomic_load_n(&prepared[i], __ATOMIC_ACQUIRE)) prepare_word(i);
+    const Fact *own = __atomic_load_n(&facts[i], __ATOMIC_ACQUIRE);
+    if (SPARSE && word && !own) own = prepare_word(i);
     for (; word; word &= word - 1) {
-        const Fact *fact = &facts[i * 64 + FIRST(word)];
+        const Fact *fact = own + FIRST(word);
         if (!fact->count) sums[0] += sign * fact->key;
-        for (u32 k = 0; k < fact->count; k++) sums[fact->at[k]] += sign * in_place(fact->key, k);
+        for (u32 k = 0; k < fact->count; k++) sums[fact->at[k].element] += sign * fact->key * fact->at[k].weight;
     }
 }
 
 INLINE u64 coloured(const Fact *fact, const u64 *colours) {
-    u64 sum = fact->key;
-    for (u32 k = 0; k < fact->count; k++) sum += in_place(colours[fact->at[k]], k + 8);
+    u64 sum = fact->key, outer[DEPTH], *top = outer;
+    for (const Mention *m = fact->at; m < fact->at + fact->count; m++) {
+        for (u32 n = DEPTH > 1 && fact->nested ? m->opens : 0; n--; sum = 0) *top++ = sum;
+        sum += colours[m->element] * m->weight;
+        for (u32 n = DEPTH > 1 && fact->nested ? m->closes : 0; n--;) sum = *--top + scrambled(sum);
+    }
     return scrambled(sum);
 }
 
@@ -125,7 +152,7 @@ static void find_shared(Shared *found, const u64 *t, const Worker *w) {
 #define EACH_SHARED(found, fact)                                                                  \
     for (u32 i_ = 0; i_ < (found)->count; i_++)                                                    \
         for (u64 some_ = (found)->bits[i_]; some_; some_ &= some_ - 1)                             \
-            for (const Fact *fact = &facts[(found)->at[i_] * 64 + FIRST(some_)]; fact; fact = 0)
+            for (const Fact *fact = facts[(found)->at[i_]] + FIRST(some_); fact; fact = 0)
 
 /* Whether a state stays the same when two elements with the same facts of their own change names. */
 static int exchangeable(const Shared *found, u32 x, u32 y) {
@@ -158,7 +185,7 @@ static void refine(const Shared *found, u64 *colours) {
         u64 more[ELEMENTS + 1] = {0};
         EACH_SHARED(found, fact) {
             u64 value = coloured(fact, colours);
-            for (u32 k = 0; k < fact->count; k++) more[fact->at[k]] += in_place(value, k);
+            for (u32 k = 0; k < fact->count; k++) more[fact->at[k].element] += value * fact->at[k].weight;
         }
         for (u32 x = 1; x <= ELEMENTS; x++) colours[x] = scrambled(colours[x] + more[x]);
         before = used;
@@ -176,15 +203,15 @@ static u64 least_print(const Shared *found, u64 *colours, u64 *same) {
             if (colours[x] == colours[y] && (!first || colours[y] < colours[first]) &&
                 !exchangeable(found, x, y)) first = y;
     if (!first) {
-        u64 print = colours[0];
+        u64 print = colours[0], own[ELEMENTS + 1];
         *same = 1;
         for (u32 x = 1; x <= ELEMENTS; x++) {
             u32 alike = 1;
             for (u32 y = same_sort[x]; y < x; y++) alike += colours[y] == colours[x];
             *same *= alike;
-            print += scrambled(colours[x]);
+            print += own[x] = scrambled(colours[x] + alike);
         }
-        EACH_SHARED(found, fact) print += coloured(fact, colours);
+        EACH_SHARED(found, fact) print += coloured(fact, own);
         return scrambled(print);
     }
     u64 least = 0, prints[ELEMENTS + 1], ways[ELEMENTS + 1];

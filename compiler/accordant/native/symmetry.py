@@ -24,13 +24,10 @@ from accordant.finite.ranges import (
 from accordant.finite.relative import Pair
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import leaves
-from accordant.model.sorts import MapSort, SetSort
+from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort, Symbol
 from accordant.native.layout import SPREAD
-
-ABOUT = 7
-"""Elements that a fact of symmetry.h has room for at least; an instance may need more."""
 
 _ELEMENTS = 255
 """Elements of all symmetric sorts at most: symmetry.h numbers them with a byte."""
@@ -58,7 +55,7 @@ def symmetric_sorts(model: Model, start: Structure, *, counted: bool = True) -> 
 
 
 def most_elements(model: Model, start: Structure, symmetric: Collection[Sort]) -> int:
-    """Return how many different elements of some sorts one row and its value can have."""
+    """Return how often one row and its value can mention elements of some sorts."""
     declared = collection_sorts(model)
 
     def inside(sort: Sort) -> int:
@@ -68,24 +65,21 @@ def most_elements(model: Model, start: Structure, symmetric: Collection[Sort]) -
         rows = values.longest if isinstance(values, Lists) else values.keys
         return rows * sum(map(inside, column_sorts(declared[sort])))
 
-    most = max((sum(map(inside, (*s.arguments, s.result))) for s in model.symbols), default=0)
-    return min(most, sum(len(start.carriers[sort]) for sort in symmetric))
+    rows = ((*s.arguments, s.result) for s in model.symbols if s.mutable)
+    return max((sum(map(inside, row)) for row in rows), default=0)
 
 
 def _unordered(model: Model, start: Structure) -> frozenset[Sort]:
     """Return the sorts inside stored lists and maps whose elements must keep their names.
 
-    A fact names its elements in a fixed order, which the keys of a map do not have. The value of a
-    function is a fact only if it has a bit of its own. Quorums are not looked into.
+    The value of a function is a fact only if it has a bit of its own. Quorums are not looked into.
     """
     declared = collection_sorts(model)
     changing = [symbol for symbol in model.symbols if symbol.mutable]
-    stored = sorts_inside(model, *(sort for s in changing for sort in (*s.arguments, s.result)))
-    keys = [s for d in model.sorts_of(MapSort) if d.sort in stored for s in leaves(d.key)]
     results = {symbol.result for symbol in changing} & declared.keys()
     large = [sort for sort in results if size_of(start.carriers[sort]) > SPREAD]
     quorums = [quorum.of for quorum in model.quorums if quorum.of in declared]
-    return sorts_inside(model, *keys, *large, *quorums)
+    return sorts_inside(model, *large, *quorums)
 
 
 def _swap(model: Model, start: Structure, sort: Sort, pair: tuple[Value, Value]) -> Renaming:

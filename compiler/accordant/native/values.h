@@ -11,6 +11,9 @@ typedef struct {
     u32 longest, base;                          /* of a list, and of a map: see `Maps.base` */
     const Int *row;                             /* the rows in the range, in lexicographic order */
     const short *about;                         /* of each column; see symmetry.h */
+    u32 tabled, most;                           /* values that the tables have, and their rows at most */
+    u8 *lengths;                                /* by value; see `fill_tables` */
+    Int *elements;                              /* by value, index and column */
 } Range;
 
 static void put_on(Stack *stack, Int x) {
@@ -22,6 +25,7 @@ static void put_on(Stack *stack, Int x) {
     stack->at[stack->count++] = x;
 }
 
+#define PURE __attribute__((pure, noinline))
 #define TOP (w->pool.work.count)
 #define WORK(i) (w->pool.work.at[i])
 #define PUSH(x) ({ Int x_ = (x); put_on(&w->pool.work, x_); })
@@ -106,12 +110,16 @@ static inline Int row_column(Worker *w, const Range *r, u32 row, int column) {
 
 /* --- values ---------------------------------------------------------------------------------- */
 
-static inline Int length_of(Worker *w, const Range *r, u32 value) {
+static PURE Int counted_rows(Worker *w, const Range *r, u32 value) {
     if (value >= r->size) return COUNT(value - r->size);
     int count = 0;
     if (r->is_map) for (; value; value /= r->base) count += value % r->base != 0;
     else for (; value; value = (value - 1) / r->rows) count++;
     return count;
+}
+
+INLINE Int length_of(Worker *w, const Range *r, u32 value) {
+    return value < r->tabled ? r->lengths[value] : counted_rows(w, r, value);
 }
 
 /* The number of the row at an index, which is less than the length. */
@@ -149,7 +157,9 @@ static u32 value_of(Worker *w, const Range *r, u32 from) {
 }
 
 static int single(Worker *w, const Range *r, const Int *columns) {
-    PUSH(row_number(w, r, columns));
+    u32 row = row_number(w, r, columns);
+    if (row < r->rows && r->longest) return row + 1;
+    PUSH(row);
     return value_of(w, r, TOP - 1);
 }
 
@@ -164,17 +174,44 @@ static Int row_with(Worker *w, const Range *r, u32 value, const Int *key) {
     return -1;
 }
 
-static inline Int element_at(Worker *w, const Range *r, u32 value, Int index, int column) {
+static PURE Int found_element(Worker *w, const Range *r, u32 value, Int index, int column) {
     if (index < 0 || index >= length_of(w, r, value)) return 0;
     return row_column(w, r, row_at(w, r, value, index), column);
 }
 
+INLINE Int element_at(Worker *w, const Range *r, u32 value, Int index, int column) {
+    if (value >= r->tabled || (u64)index >= r->most) return found_element(w, r, value, index, column);
+    return r->elements[(value * r->most + index) * r->columns + column];
+}
+
+/* Taking a numeral apart needs divisions, so that is done once for the first values of a range. */
+static void fill_tables(const Range *r) {
+    for (u32 value = 0, at = 0; value < r->tabled; value++) {
+        r->lengths[value] = counted_rows(0, r, value);
+        for (u32 index = 0; index < r->most; index++)
+            for (int column = 0; column < r->columns; column++)
+                r->elements[at++] = found_element(0, r, value, index, column);
+    }
+}
+
 static Int value_for(Worker *w, const Range *r, u32 value, const Int *key, int column, Int other) {
+    for (u32 i = 0; value < r->tabled; i++) {
+        if (i == r->lengths[value]) return other;
+        const Int *row = r->elements + (value * r->most + i) * r->columns;
+        int same = 0;
+        while (same < r->keys && row[same] == key[same]) same++;
+        if (same == r->keys) return row[r->keys + column];
+    }
     Int row = row_with(w, r, value, key);
     return row < 0 ? other : row_column(w, r, row, r->keys + column);
 }
 
 static int plus(Worker *w, const Range *r, u32 left, u32 right) {
+    if (!r->is_map && left < r->size && right < r->size &&
+        length_of(w, r, left) + length_of(w, r, right) <= r->longest) {
+        for (Int i = length_of(w, r, right); i--;) left *= r->rows;
+        return left + right;
+    }
     u32 from = TOP;
     for (Int i = 0, count = length_of(w, r, left); i < count; i++) {
         Int row = row_at(w, r, left, i), key[r->keys + 1];
@@ -188,11 +225,15 @@ static int plus(Worker *w, const Range *r, u32 left, u32 right) {
 static int sliced(Worker *w, const Range *r, u32 value, Int start, Int stop) {
     u32 from = TOP;
     Int count = length_of(w, r, value);
+    if (start <= 0 && value < r->size) {
+        while (value && count-- > stop) value = (value - 1) / r->rows;
+        return value;
+    }
     for (Int i = start < 0 ? 0 : start; i < stop && i < count; i++) PUSH(row_at(w, r, value, i));
     return value_of(w, r, from);
 }
 
-static inline int is_prefix(Worker *w, const Range *r, u32 part, u32 whole) {
+INLINE int is_prefix(Worker *w, const Range *r, u32 part, u32 whole) {
     if (whole >= r->size) return sliced(w, r, whole, 0, length_of(w, r, part)) == part;
     while (whole > part) whole = (whole - 1) / r->rows;
     return whole == part;

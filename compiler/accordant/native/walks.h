@@ -56,7 +56,7 @@ int walk(u64 seed, u32 steps, u64 states, u32 patience, double time) {
             set_state(w, w->chosen);
             if (!enter(print, from)) continue;
             idle = 0;
-            store(w, w->s, print);
+            store(w, w->s, print, FIRST_WORDS(w));
             w->action = w->chosen_action;
             judge(w, w->s, print, asked[ACTIONS]);
             if (++E.count > E.mask / 8 * 5 && !grow()) {

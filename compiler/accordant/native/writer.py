@@ -438,10 +438,15 @@ class Writer(Terms):
         begin, at = self.fresh("b"), self.fresh("i")
         search.emit(f"const u32 {begin}={self.bit(term.symbol, row)};")
         limit = f"{begin}+{rows}"
-        search.loop(
-            f"for(u32 {at}=next_bit(s,{begin},{limit});{at}<{limit};"
-            f"{at}=next_bit(s,{at}+1,{limit})){{"
-        )
+        if rows <= WORD and not self.layout.any_size:
+            left = self.fresh("m")
+            search.loop(f"for(u64 {left}=BITS({begin},{rows});{left};{left}&={left}-1){{")
+            search.emit(f"const u32 {at}={begin}+FIRST({left});")
+        else:
+            search.loop(
+                f"for(u32 {at}=next_bit(s,{begin},{limit});{at}<{limit};"
+                f"{at}=next_bit(s,{at}+1,{limit})){{"
+            )
         for column, argument in sorted(enumerate(term.arguments), key=lambda c: c[0] not in known):
             if column in fixed:
                 continue

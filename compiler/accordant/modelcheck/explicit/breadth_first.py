@@ -39,6 +39,9 @@ from accordant.verdict import Step, Trace
 _QUICK_SECONDS = 0.7
 """After so long it is worth while to compile with care, which takes about as long."""
 
+_GROWING_SECONDS, _GROWING = 0.15, 1 / 8
+"""It is worth while after so long if a level has this share of all states: many more will follow."""
+
 _EACH = 10
 """Steps from a state, on average, from which on there are too many for the evaluator."""
 
@@ -227,7 +230,12 @@ class NativeVisit(Visit):
         if not self.engine.limits.quick:
             return self.engine.run(seconds)
         until = time.monotonic() + seconds
-        stop = self.engine.run(min(seconds, self._quick))
+        stop = self.engine.run(min(seconds, self._quick, _GROWING_SECONDS))
+        seen = self.progress
+        if stop is Stop.TIME and seconds >= _GROWING_SECONDS and not self._limits.width:
+            self._quick *= seen.level < _GROWING * seen.states
+        if stop is Stop.TIME and (left := min(seconds, self._quick) - _GROWING_SECONDS) > 0:
+            stop = self.engine.run(left)
         self._quick -= time.monotonic() - (until - seconds)
         if stop is not Stop.TIME or self._quick > 0 or self.deadline.remaining <= 0:
             return stop
