@@ -1,0 +1,221 @@
+"""Time as zones: what a finished instance covers, and that violations have real times."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.finite.priority import Rivals
+from accordant.finite.successors import machine
+from accordant.finite.timed import timed_symbols
+from accordant.model.clocks import NANOSECONDS, Ticked
+from accordant.model.term import BOOL
+from accordant.modelcheck.enumeration import growing_scopes
+from accordant.modelcheck.explicit.deep import DeepSearch
+from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
+from accordant.modelcheck.explicit.searched import searched
+from accordant.modelcheck.initial_states import Keys
+from accordant.native.engine import Limits
+
+from tests.compiling import ROOT, model_of
+from tests.modelcheck.test_ticks import LEASE, handlers
+
+WATCH = """protocol Watch
+clocks drift 0
+request Go
+message Ping(at: int)
+message Pong(at: int)
+enum Seen: Nothing, Early, Exact, Late
+role Client single never crashes:
+    seen: Seen
+    asked: option int
+    rang: bool
+    young: bool
+    timer bell after 2 to 2
+    on request Go when asked is none:
+        asked := some now
+        young := now < 1
+        arm bell
+        send Ping(now) to Echo
+    on timeout bell: rang := true
+    on Pong(at) when asked = some at:
+        seen := RULE
+role Echo single never crashes:
+    on Ping(at): reply Pong(at)
+safety s: true
+"""
+
+RULES = [
+    "Early if now < at + 2 else Exact if now = at + 2 else Late",
+    "Early if rang and now - at <= 1 else Exact if rang and now - at <= 2 else Late",
+    "Early if 2 * (now - at) <= 3 else Exact if max(now, at + 3) = now and young else Late",
+    "Early if young and now < 2 and rang else Exact if now >= 3 and at = 0 else Late",
+]
+
+
+def explored(tmp_path: Path, text: str, size: str):
+    path = tmp_path / "spec.accord"
+    path.write_text(text)
+    return accordant.explore(path, size=size)
+
+
+def untimed_part(symbols, state):
+    return tuple(
+        frozenset(state.relations[s] if s.result == BOOL else state.functions[s].items())
+        for s in symbols
+    )
+
+
+def in_whole_milliseconds(model, start, ticks):
+    """Yield the states after up to so many ticks of 1 to 4 ms, by the evaluator."""
+    evaluator, rivals, key = machine(model), Rivals(model), Keys(model)
+    waiting, seen = [(start, ticks)], set()
+    while waiting:
+        state, left = waiting.pop()
+        if (key(state), left) in seen:
+            continue
+        seen.add((key(state), left))
+        yield state
+        for action in model.actions:
+            timed = isinstance(action.trigger, Ticked)
+            amounts = (
+                [{action.trigger.amount: n * NANOSECONDS} for n in range(1, 5)] if timed else [{}]
+            )
+            for known in amounts if left or not timed else ():
+                for arguments in evaluator.enabled(action, state, known):
+                    if not rivals.take(state, action, arguments):
+                        waiting.append((evaluator.apply(action, state, arguments), left - timed))
+
+
+@pytest.mark.default_cases(RULES[0])
+@pytest.mark.parametrize("rule", RULES)
+def test_zones_reach_what_ticks_of_every_length_reach(rule: str) -> None:
+    model = model_of(WATCH.replace("RULE", rule))
+    instance = searched(model, next(growing_scopes(model, {"number of ticks": 3})), None)
+    (start,) = instance.starts
+    symbols = [s for s in model.symbols if s.mutable and s not in timed_symbols(model)]
+    expected = {untimed_part(symbols, s) for s in in_whole_milliseconds(model, start, 3)}
+    visit = instance.native(start, Limits(threads=1))
+    layout = visit.program.layout
+    found = [layout.pack(layout.start)]
+    for bits in found:
+        found += {after for _, after in visit.engine.successors(bits)}.difference(found)
+    visit.close()
+    reached = {untimed_part(symbols, layout.unpack(bits)) for bits in found}
+    assert len(expected) > 6
+    # Real time is dense, so zones also have `0 < now < 1`, which only the last rule can tell.
+    assert reached == expected if rule in RULES[:2] else reached >= expected
+
+
+@pytest.mark.default_cases("1 percent-9802-True", "1 percent-9801-False")
+@pytest.mark.parametrize(
+    ("drift", "length", "violated"),
+    [
+        ("1 percent", 9802, True),
+        ("1 percent", 9801, False),
+        ("0", 10001, True),
+        ("0", 10000, False),
+        ("200 ppm", 9997, True),
+        ("200 ppm", 9996, False),
+    ],
+)
+def test_a_lease_is_refuted_from_the_first_millisecond_too_many(
+    tmp_path: Path, drift: str, length: int, violated: bool
+) -> None:
+    text = LEASE.replace("9900", str(length)).replace("1 percent", drift)
+    result = explored(tmp_path, text, "Client=2,tick=1")
+    assert result.data["engine"] == "native"
+    assert result.violated == ("one_holder" if violated else None)
+    (instance,) = result.data["instances"]
+    assert violated or (instance["complete"], instance["missing"]) == (True, None)
+    assert "any tick lengths, unrounded clocks" in instance["description"]
+    assert ("at steady rates" in instance["description"]) is (drift != "0")
+
+
+@pytest.mark.ci
+def test_a_lease_for_the_wrong_duration_fails_in_the_instance_that_its_fix_finishes() -> None:
+    size = "Elector=2,Version=3,tick=1,int=1"
+    broken = accordant.explore(ROOT / "benchmarks/broken/leasedur_broken.accord", size=size)
+    assert broken.violated == "one_leader"
+    text = (ROOT / "benchmarks/broken/leasedur_broken.accord").read_text("utf-8")
+    model = model_of(text.replace("seen_at + duration", "seen_at + lease.duration"))
+    sizes = {"Elector": 2, "Version": 3, "number of ticks": 1, "int value": 1}
+    fixed = explore(model, ExploreOptions(sizes))
+    (instance,) = fixed.visited
+    assert (fixed.ending, fixed.unsure, instance.missing, instance.limited) == (
+        "done",
+        (),
+        None,
+        False,
+    )
+    assert "Elector.duration 5000 or 10000" in instance.phrases
+
+
+def test_instants_are_reused_so_that_an_execution_can_have_more_ticks(tmp_path: Path) -> None:
+    text = """protocol Count
+clocks drift 0
+role Node single never crashes:
+    count: int
+    last: int
+    timer beat after 100 to 100
+    on start: arm beat
+    on timeout beat when now >= last + 100:
+        last := now
+        count += 1
+        arm beat
+safety few: Node.count < 5
+"""
+    result = explored(tmp_path, text, "tick=1,int=5")
+    assert result.violated == "few"
+    assert result.text.count("ms pass\n") >= 5
+
+
+STAMPS = """protocol Stamps
+clocks drift 0
+request Write
+message Stamp(at: int)
+role Node never crashes:
+    newest: int
+    future: bool
+    on request Write: broadcast Stamp(now) to Node
+    on Stamp(at): BODY
+safety s: forall n: Node: CLAIM
+"""
+
+
+def test_readings_of_different_clocks_are_far_apart_and_the_report_says_so(tmp_path: Path) -> None:
+    text = STAMPS.replace("BODY", "future := at > now")
+    assert (
+        explored(tmp_path, text.replace("CLAIM", "not n.future"), "Node=2,tick=1").violated == "s"
+    )
+    result = explored(tmp_path, text.replace("CLAIM", "n.newest = 0"), "Node=2,tick=1,int=1")
+    assert result.data["instances"][0]["missing"] == "clocks that nearly agree"
+
+
+def test_python_searches_what_zones_cannot_express_and_says_why(tmp_path: Path) -> None:
+    text = STAMPS.replace("BODY", "newest := now - at").replace("CLAIM", "n.newest >= 0")
+    result = explored(tmp_path, text, "Node=1,tick=1")
+    assert result.data["engine"] == "evaluator"
+    assert "is not one plus an offset, so Python runs the search" in result.text
+    assert "up to 1 tick, without other amounts of time" in result.text
+
+
+def test_offsets_that_keep_growing_limit_the_instance(tmp_path: Path) -> None:
+    text = STAMPS.replace("BODY", "newest := max(newest, now) + 10").replace(
+        "CLAIM", "not n.future"
+    )
+    assert explored(tmp_path, text, "Node=1,tick=1").instances[0].limited
+
+
+def test_a_violation_without_real_times_is_not_shown_and_not_passed(tmp_path: Path) -> None:
+    text = STAMPS.replace("BODY", "future := at < now and now < at + 1")
+    result = explored(tmp_path, text.replace("CLAIM", "not n.future"), "Node=1,tick=1")
+    assert (result.violated, result.data["unsure"], result.status) == (None, ["s"], "unknown")
+
+
+@pytest.mark.ci
+def test_the_deep_search_has_zones_too() -> None:
+    model = model_of(LEASE)
+    _, found = DeepSearch(model).violation(["one_holder"], 120)
+    assert "tick" in handlers(model, found)
