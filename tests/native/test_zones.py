@@ -28,7 +28,7 @@ message Ping(at: int)
 message Pong(at: int)
 enum Seen: Nothing, Early, Exact, Late
 role Client single never crashes:
-    seen: Seen
+    seen: Seen = Nothing
     asked: option int
     rang: bool
     young: bool
