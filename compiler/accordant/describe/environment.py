@@ -42,6 +42,14 @@ def environment(model: Model) -> Iterator[Declared]:
         percent = (Decimal(100 * clocks.drift[0]) / clocks.drift[1]).normalize()
         text = f"clocks drift at most {percent:f} percent (monitored), and timers never fire early"
         yield Declared("clocks", text, clocks.span)
+        if clocks.late:
+            text = f"timers fire at most {clocks.late} ms after their highest delay (monitored)"
+            yield Declared("clocks", text, clocks.span)
+        if clocks.within:
+            text = f"messages are delivered within {clocks.within} ms or never (monitored)"
+            if names := ", ".join(name for name, _ in links.get("reliable", ())):
+                text += f"; {names} within that time, unless sender or receiver stops"
+            yield Declared("clocks", text, clocks.span)
     if shared := [variable for variable in model.ghosts.variables if variable.kind == "const"]:
         names = ", ".join(variable.name for variable in shared)
         yield Declared("constants", f"all nodes agree on {names}", shared[0].span)

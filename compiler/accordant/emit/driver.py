@@ -49,6 +49,10 @@ def _requirements(protocol: checked.Protocol, names: Names) -> Iterator[str]:
             f"on through restarts, and its rate differs from real time {drift}."
         )
         yield "Timers that fire only while armed, and not before `now` at arming plus `low`."
+        if late := protocol.clocks.late:
+            yield f"Timers that fire no later than {late} ms after `now` at arming plus `high`."
+        if within := protocol.clocks.within:
+            yield f"Messages that are delivered within {within} ms of their send, or never."
     if protocol.constants:
         fields = ", ".join(f"`{names.shared(constant)}`" for constant in protocol.constants)
         yield f"The same {fields} in the `Cluster` of every node."
@@ -72,6 +76,9 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
         lines += table("LINKS", "Mapping[str, tuple[str, bool]]", f"{{{links}}}")
     if protocol.clocks is not None:
         lines += table("CLOCK_DRIFT", "tuple[int, int]", str(protocol.clocks.drift))
+        if protocol.clocks.bounded:
+            bounds = str((protocol.clocks.late, protocol.clocks.within))
+            lines += table("TIME_BOUNDS", "tuple[int | None, int | None]", bounds)
     if protocol.constants:
         pairs = (f"{literal(c.name)}: {literal(names.shared(c))}" for c in protocol.constants)
         lines += table("SHARED_CONSTANTS", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")

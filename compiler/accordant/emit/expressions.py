@@ -281,6 +281,7 @@ class Expressions:
                 | checked.Ahead()
                 | checked.PendingSum()
                 | checked.Deadline()
+                | checked.Age()
                 | checked.Operation()
                 | checked.QuorumOf()
             ):

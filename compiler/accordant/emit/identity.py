@@ -168,6 +168,7 @@ class _Writer:
     def __init__(self, protocol: checked.Protocol) -> None:
         self._thresholds = {quorum.type: quorum.threshold for quorum in protocol.quorums}
         self._timed = protocol.clocks is not None
+        self._punctual = protocol.clocks is not None and protocol.clocks.late is not None
         self._given_up = given_up(protocol)
         self._pausing = {role.type for role in protocol.roles if durability(protocol, role).whole}
         self._names = build_names(protocol)
@@ -211,6 +212,8 @@ class _Writer:
         """
         if self._timed and isinstance(node, checked.Timer):
             yield "earliest", node.delay[0]
+        if self._punctual and isinstance(node, checked.Timer):
+            yield "latest", node.delay[1]
         match node:
             case checked.Arm() if self._timed:
                 yield "if_idle", node.if_idle

@@ -137,7 +137,9 @@ class Machine:
         if isinstance(action.trigger, Ticked) and action.trigger.amount not in known:
             if self._ticks is None:
                 self._ticks = Ticks(self.model, action, self._indexes, self._sizes)
-            yield from (row for row in self._ticks(structure) if known.items() <= row.items())
+            bounded = self.model.clocks is not None and self.model.clocks.bounded
+            for tick in (row for row in self._ticks(structure) if known.items() <= row.items()):
+                yield from self.enabled(action, structure, tick) if bounded else (tick,)
             return
         if large := self.large_inputs(action, structure, known.keys()):
             for inputs in assignments(large):

@@ -7,6 +7,9 @@ one of the durations that the spec mentions.
 
 Drift does most harm where one clock disagrees with all others. So on the way to a threshold either
 its own clock alone runs fast, or any one clock alone runs slow.
+
+Under bounds, time also passes up to the last instant at which a timer may fire or a message may
+arrive. The caller drops the ticks that go beyond a bound.
 """
 
 from __future__ import annotations
@@ -117,6 +120,12 @@ class Ticks:
                 found.append((until(node, reading - 1, alone), alone))
                 for fast in (alone, *(every - {slow} for slow in nodes)):
                     found.append((until(node, reading, fast), fast))
+        for node, reading in self._overdue(state):
+            for fast in (frozenset((node,)), *(every - {slow} for slow in nodes)):
+                found.append((until(node, reading, fast) - 1, fast))
+        for amount in sorted(self._expiring(state)):
+            for node in nodes:
+                found += ((amount, frozenset((node,))), (amount, every - {node}))
         seen = set()
         for amount, fast in sorted(found, key=lambda tick: tick[0]):
             arguments = {self._action.node: state.carriers[self._action.node.sort][0]}
@@ -128,6 +137,25 @@ class Ticks:
             if amount > 0 and None not in row and row not in seen:
                 seen.add(row)
                 yield {parameter: arguments[parameter] for parameter in self._action.parameters}
+
+    def _overdue(self, state: Structure) -> Iterator[tuple[_Node, int]]:
+        """Yield for each armed timer the first reading at which it would be too late."""
+        layout = self._layout
+        for timer in self._model.timers if layout.late else ():
+            clock, rows = layout.clock_of(timer.role), state.relations[layout.deadline_of(timer)]
+            assert clock is not None
+            for node, *_, deadline in sorted(rows, key=str):
+                yield (clock, node), cast(int, deadline) + layout.slack(timer) + 1
+
+    def _expiring(self, state: Structure) -> set[int]:
+        """Return the nanoseconds that the messages have left."""
+        layout = self._layout
+        if layout.real is None or layout.within is None:
+            return set()
+        (now,) = state.functions[layout.real].values()
+        stamps = {row[-1] for symbol in layout.stamps for row in state.relations[symbol]}
+        ages = (cast(int, now) - cast(int, stamp) for stamp in stamps)
+        return {layout.within * NANOSECONDS - age // layout.drift[1] for age in ages}
 
     def _now(self, state: Structure, node: _Node) -> int:
         return _exact(state, node) // self._layout.units

@@ -18,7 +18,7 @@ def timed_symbols(model: Model) -> frozenset[Symbol]:
     """Return the symbols that may store readings of clocks. No range of integers limits them."""
     if model.clocks is None:
         return frozenset()
-    found: set[Symbol] = {*model.clocks.clocks, *model.clocks.starts, *model.clocks.deadlines}
+    found = {s for s in model.symbols if s.kind in ("clock", "start", "deadline")}
     numeric = {s for s in model.symbols if INT in sorts_inside(model, *s.arguments, s.result)}
     count = 0
     while count != len(found):

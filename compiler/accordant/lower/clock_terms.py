@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
 
 from accordant.lower.context import Context
+from accordant.lower.pending import patterns
 from accordant.lower.temporal_symbols import earlier
 from accordant.lower.values import Columns, Names, OptionValue, all_equal
-from accordant.model.clocks import NANOSECONDS
+from accordant.model.clocks import NANOSECONDS, REAL_TIME
+from accordant.model.fairness import pending_symbol, recorded_row
 from accordant.model.forms import rename
-from accordant.model.layout import Leaf
+from accordant.model.layout import History, Leaf
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import Effect
 from accordant.model.term import (
@@ -18,10 +21,12 @@ from accordant.model.term import (
     INT,
     TRUE,
     Apply,
+    Element,
     Number,
     Sort,
     Symbol,
     Term,
+    Var,
     arithmetic,
     at_most,
     conjunction,
@@ -32,6 +37,7 @@ from accordant.model.term import (
     negation,
 )
 from accordant.typecheck import checked, types
+from accordant.typecheck.time_bounds import ages_in
 
 
 def units(clocks: checked.Clocks | None) -> int:
@@ -51,6 +57,24 @@ def deadline_symbol(role: Sort, timer: str, fields: Iterable[Sort]) -> Symbol:
     return Symbol(f"deadline {role}.{timer}", columns, BOOL, True, 1, "deadline", timer, role.name)
 
 
+REAL_CLOCK: Final = clock_symbol(REAL_TIME)
+
+
+def real_time() -> Term:
+    """Return real time, in the units of exact clocks."""
+    return Apply(REAL_CLOCK, (Element("time", REAL_TIME),))
+
+
+def stamp_symbol(history: History, due: bool) -> Symbol:
+    """Return the relation between a row of a history and the real time of its latest send.
+
+    If `due`, rows always name the receiver, and have their first send since their last delivery.
+    """
+    columns = (pending_symbol(history) if due else history.symbol).arguments
+    name = f"{'due' if due else 'latest'} {history.symbol}"
+    return Symbol(name, (*columns, INT), BOOL, True, 1, "deadline")
+
+
 def _exact(context: Context, now: checked.Now) -> Term:
     node = context.term(now.node)
     return Apply(earlier(context, clock_symbol(node.sort), now.old), (node,))
@@ -65,27 +89,44 @@ def lower_now(context: Context, now: checked.Now) -> Term:
 
 
 def compare_clocks(context: Context, comparison: checked.Compare) -> Term | None:
-    """Return an inequality over exact clocks if it has the clocks of two nodes; else None."""
+    """Return an inequality over exact clocks if it has an age or two nodes' clocks."""
     left, right = comparison.left, comparison.right
     if context.storage.clocks is None or comparison.operator in ("=", "!="):
         return None
     if not isinstance(left.type, types.IntType):
         return None
     clocks = [*_clocks_in(left), *_clocks_in(right)]
-    if len(clocks) < 2 or len({context.term(now.node) for now in clocks}) < 2:
+    stamps = {age: context.names.fresh("stamp", INT) for age in ages_in(comparison)}
+    nodes = (context.term(now.node) for now in clocks if isinstance(now, checked.Now))
+    if not stamps and (len(clocks) < 2 or len(set(nodes)) < 2):
         return None
-    low, high = _scaled(context, left), _scaled(context, right)
+    low, high = _scaled(context, left, stamps), _scaled(context, right, stamps)
     if comparison.operator in (">=", "<"):
         low, high = high, low
-    return (
-        at_most(low, high) if comparison.operator in ("<=", ">=") else negation(at_most(low, high))
-    )
+    holds = at_most(low, high)
+    holds = holds if comparison.operator in ("<=", ">=") else negation(holds)
+    for age, stamp in stamps.items():
+        holds = exists((stamp,), conjunction((_stamped(context, age, stamp), holds)))
+    return holds
 
 
-def _clocks_in(expression: checked.Expression) -> Iterator[checked.Now]:
-    """Yield the clocks that an integer depends on linearly."""
+def _stamped(context: Context, age: checked.Age, stamp: Var) -> Term:
+    """Return the formula that some message of an age's pattern has this stamp."""
+    layout, found = context.storage.signature("message", age.event.subject.name), []
+    histories = {history.symbol: history for history in layout.histories}
+    for one in patterns(context, age.event):
+        history = histories[one.history]
+        message = recorded_row(history, one.row)
+        there = Apply(stamp_symbol(history, age.due), (*(one.row if age.due else message), stamp))
+        parts = (there, Apply(history.symbol, message), one.condition)
+        found.append(exists(one.free, conjunction(parts)))
+    return disjunction(found)
+
+
+def _clocks_in(expression: checked.Expression) -> Iterator[checked.Now | checked.Age]:
+    """Yield the clocks and ages that an integer depends on linearly."""
     match expression:
-        case checked.Now():
+        case checked.Now() | checked.Age():
             yield expression
         case checked.Call(value=value):
             yield from _clocks_in(value)
@@ -100,28 +141,34 @@ def _clocks_in(expression: checked.Expression) -> Iterator[checked.Now]:
             pass
 
 
-def _scaled(context: Context, expression: checked.Expression) -> Term:
+def _scaled(
+    context: Context, expression: checked.Expression, stamps: Mapping[checked.Age, Var]
+) -> Term:
     """Lower milliseconds to the units of exact clocks, without rounding the clocks."""
     match expression if any(_clocks_in(expression)) else None:
         case checked.Now() as now:
             return _exact(context, now)
+        case checked.Age() as age:
+            return arithmetic("-", real_time(), stamps[age])
         case checked.Call(arguments=arguments, value=value):
             context.evaluate(arguments)
-            return _scaled(context, value)
+            return _scaled(context, value, stamps)
         case checked.Arithmetic(operator="*", left=left, right=right):
             timed, factor = (left, right) if any(_clocks_in(left)) else (right, left)
-            return arithmetic("*", _scaled(context, timed), context.term(factor))
+            return arithmetic("*", _scaled(context, timed, stamps), context.term(factor))
         case checked.Arithmetic(operator=operator, left=left, right=right):
-            return arithmetic(operator, _scaled(context, left), _scaled(context, right))
+            return arithmetic(
+                operator, _scaled(context, left, stamps), _scaled(context, right, stamps)
+            )
         case checked.Extremum(kind=kind, left=left, right=right):
-            one, other = _scaled(context, left), _scaled(context, right)
+            one, other = _scaled(context, left, stamps), _scaled(context, right, stamps)
             return ite(at_most(one, other), *((other, one) if kind == "max" else (one, other)))
         case checked.Conditional(condition=test, then=then, otherwise=otherwise):
             condition = context.formula(test)
             with context.given(condition):
-                one = _scaled(context, then)
+                one = _scaled(context, then, stamps)
             with context.given(negation(condition)):
-                other = _scaled(context, otherwise)
+                other = _scaled(context, otherwise, stamps)
             return ite(condition, one, other)
         case _:
             return arithmetic("*", context.term(expression), Number(units(context.storage.clocks)))

@@ -3,7 +3,8 @@
 Each node has a hidden exact clock, and `now` is that clock rounded down to milliseconds. With a
 drift of p/D, a clock gains D - p or D + p units in each nanosecond of real time, and D * 10**6
 units are a millisecond. One action, the tick, advances all clocks by the same real time. Every
-other action takes no time, and a tick is always enabled, so a node can pause for any time.
+other action takes no time, and a tick is always enabled, so a node can pause for any time,
+unless the spec states bounds (see `time_bounds`).
 
 Why the clocks are exact. Two clocks cross their millisecond boundaries at different instants. If a
 tick added whole milliseconds at a bounded ratio, it could not add 1 to one reading and 0 to
@@ -82,6 +83,8 @@ def with_clocks(storage: Storage, protocol: checked.Protocol, model: Model) -> M
         return model
     read = {node.node.type for node in checked.walk(protocol) if isinstance(node, checked.Now)}
     roles = [role for role in protocol.roles if role.timers or role.type in read]
+    if protocol.clocks.within:  # real time passes in ticks, and these need a clock
+        roles = roles or list(protocol.roles[:1])
     sorts = [Sort(role.type.name) for role in roles]
     layout = ClockLayout(
         protocol.clocks.drift,
@@ -90,6 +93,8 @@ def with_clocks(storage: Storage, protocol: checked.Protocol, model: Model) -> M
         tuple(deadline_symbol(t.role, t.name, t.armed.arguments[1:]) for t in model.timers),
         protocol.clocks.span,
         tuple(Symbol(f"start of clock {s}", (s,), INT, False, kind="start") for s in sorts),
+        protocol.clocks.late,
+        protocol.clocks.within,
     )
     initial = [Update(symbol, _formals(symbol, Names()), FALSE) for symbol in layout.deadlines]
     axioms = []

@@ -199,7 +199,7 @@ class Scope(Context):
                 return lower_deadline(self, expression, self.node, self.timings)
             case checked.PendingSum():
                 return Scalar(lower_pending(self, expression, self.records))
-            case checked.Match() | checked.Survives():
+            case checked.Match() | checked.Survives() | checked.Age():
                 raise AssertionError(f"{type(expression).__name__} is lowered where it stands")
             case _:
                 if isinstance(expression, Data):

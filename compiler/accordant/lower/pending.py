@@ -54,13 +54,13 @@ def lower_pending(
     if isinstance(node, checked.Pending) and node.awaited:
         return _awaited(scope, event)
     if isinstance(node, checked.Pending):
-        return placeholder(Query("twice" if node.twice else "some", (*_patterns(scope, event),)))
+        return placeholder(Query("twice" if node.twice else "some", (*patterns(scope, event),)))
     if isinstance(node, checked.Ahead):
-        first, second = (tuple(_patterns(scope, one)) for one in (event, node.second))
+        first, second = (tuple(patterns(scope, one)) for one in (event, node.second))
         return placeholder(Query("ahead", first, second))
     weighted: list[Pattern] = []
     with scope.binding():
-        for pattern in _patterns(scope, event, node.bindings):
+        for pattern in patterns(scope, event, node.bindings):
             there = placeholder(Query("some", (replace(pattern, free=()),)))
             with scope.given(there, pattern.free):
                 counts = TRUE if node.condition is None else scope.formula(node.condition)
@@ -77,7 +77,7 @@ def _awaited(scope: Context, event: checked.Sent) -> Term:
         h.symbol: h for h in scope.storage.signature("message", event.subject.name).histories
     }
     found = []
-    for pattern in _patterns(scope, event):
+    for pattern in patterns(scope, event):
         history, row = histories[pattern.history], pattern.row
         atoms = (
             Apply(pending_symbol(history), row),
@@ -94,7 +94,7 @@ def receiver_sort(history: History) -> Sort:
     return found
 
 
-def _patterns(
+def patterns(
     scope: Context, event: checked.Sent, bindings: Sequence[checked.Binding] = ()
 ) -> Iterator[Pattern]:
     """Yield a pattern per history that fits; `bindings` are bound to the last one's columns."""

@@ -53,6 +53,7 @@ from accordant.lower.thresholds import (
     lower_quorum,
     lower_relative_quorum,
 )
+from accordant.lower.time_bounds import with_time_bounds
 from accordant.lower.updates import define
 from accordant.lower.values import (
     Names,
@@ -176,7 +177,7 @@ def lower(protocol: checked.Protocol) -> Model:
         timers=tuple(timer for role in protocol.roles for timer in _Timers(storage, role).all),
     )
     model = with_links(storage, protocol, with_clocks(storage, protocol, model))
-    model = with_objects(storage, protocol, with_histories(storage, model))
+    model = with_objects(storage, protocol, with_histories(storage, with_time_bounds(model)))
     model = eliminated(storage.shapes, model)
     symbols = tuple(dict.fromkeys((*storage.symbols, *model.symbols)))
     model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=symbols)

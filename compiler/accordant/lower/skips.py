@@ -68,8 +68,10 @@ def skip_actions(
     for action in handled:
         if isinstance(received := action.trigger, system.Received):
             receiving[received.message, received.sender.sort].append((action, received))
+    timely = protocol.clocks is not None and protocol.clocks.within is not None
     for message in protocol.messages:
-        for channel in message.channels if message.order != "any" else ():
+        consumed = message.order != "any" or (message.reliable and timely)
+        for channel in message.channels if consumed else ():
             if channel.receiver == role.type:
                 origin = Sort(channel.sender.name)
                 receivers = receiving[message.name, origin]

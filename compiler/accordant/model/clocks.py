@@ -71,6 +71,10 @@ class ClockLayout(Placed, frozen=True):
     integers with `units` to a millisecond. `starts` has the rigid initial value of each.
     `deadlines` has a relation for each of `Model.timers`, in that order: it holds of a node, the
     timer's fields and the earliest `now` at which the timer can fire, while the timer is armed.
+
+    `late` and `within` bound the lateness of timers and the delay of messages, in milliseconds;
+    see `lower.time_bounds`. With `within`, `real` is an exact clock of `REAL_TIME` that starts at
+    zero and does not drift, and the last column of each relation in `stamps` is a value of it.
     """
 
     drift: tuple[int, int]
@@ -79,6 +83,20 @@ class ClockLayout(Placed, frozen=True):
     deadlines: tuple[Symbol, ...] = ()
     span: Span | None = None
     starts: tuple[Symbol, ...] = ()
+    late: int | None = None
+    within: int | None = None
+    real: Symbol | None = None
+    stamps: tuple[Symbol, ...] = ()
+
+    @property
+    def bounded(self) -> bool:
+        """Whether time can force a step or forbid one."""
+        return (self.late, self.within) != (None, None)
+
+    def slack(self, timer: TimerLayout) -> int:
+        """Return by how much `now` may exceed the deadline of a timer; `late` must be set."""
+        assert self.late is not None
+        return timer.delay[1] - timer.delay[0] + self.late
 
     @property
     def rates(self) -> tuple[int, int]:

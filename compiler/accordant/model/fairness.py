@@ -74,6 +74,19 @@ def pending_symbol(history: History) -> Symbol:
     return Symbol(f"awaited {history.symbol}", (sender, *rest), BOOL, mutable=True)
 
 
+def received_row(history: History, trigger: Received, node: Var) -> tuple[tuple[Var, ...], Term]:
+    """Return sender, receiver and fields of a receipt, and the condition that a history has it."""
+    columns, conditions, cases = [trigger.sender, node], list[Term](), iter(history.present)
+    for field in trigger.fields:
+        some = True if field.present is None else next(cases)
+        if field.present is not None and some is None:
+            columns.append(field.present)
+        elif field.present is not None:
+            conditions.append(field.present if some else negation(field.present))
+        columns += field.variables if some is not False else ()
+    return tuple(columns), conjunction(conditions)
+
+
 def row_of(symbol: Symbol) -> tuple[Var, ...]:
     """Return a variable for each argument of a symbol."""
     return tuple(Var(f"argument {n}", sort) for n, sort in enumerate(symbol.arguments))
@@ -248,15 +261,8 @@ class Fairness:
                 ends[0].sort,
                 node.sort,
             ):
-                columns, conditions, cases = [*ends], list[Term](), iter(history.present)
-                for field in trigger.fields:
-                    some = True if field.present is None else next(cases)
-                    if field.present is not None and some is None:
-                        columns.append(field.present)
-                    elif field.present is not None:
-                        conditions.append(field.present if some else negation(field.present))
-                    columns += field.variables if some is not False else ()
-                found[Apply(symbol, tuple(columns))] = conjunction(conditions)
+                columns, condition = received_row(history, trigger, node)
+                found[Apply(symbol, columns)] = condition
         return found
 
     # --- steps ---

@@ -134,6 +134,10 @@ def show(model: Model) -> str:
 def _clocks(clocks: ClockLayout | None) -> Iterator[str]:
     if clocks is not None:
         yield f"drift {clocks.drift[0]}/{clocks.drift[1]}, {clocks.units} units per millisecond"
+        if clocks.late:
+            yield f"timers late {clocks.late}"
+        if clocks.within:
+            yield f"messages within {clocks.within}"
 
 
 def _eventually(eventuality: Eventuality) -> Iterator[str]:

@@ -81,7 +81,8 @@ def untimed(model: Model, asked: Iterable[Term], armed: bool = True) -> Model | 
     """
     if model.clocks is None or not has_ticks(model):
         return model
-    layout = model.clocks
+    if (layout := model.clocks).bounded:
+        return None
     gone = {*layout.clocks, *layout.deadlines, *layout.starts}
 
     def is_due(action: Action, part: Term) -> bool:

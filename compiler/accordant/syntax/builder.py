@@ -275,8 +275,14 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     def link(self, meta: Meta, *words: Token) -> tree.Name:
         return tree.Name(" ".join(words), self._span(meta))
 
-    def clocks(self, meta: Meta, amount: Token, unit: Token | None, doc: str | None) -> tree.Clocks:
-        return tree.Clocks(str(amount), None if unit is None else str(unit), self._span(meta))
+    def clocks(
+        self, meta: Meta, amount: Token, unit: Token | None, *rest: tree.TimeBound | str | None
+    ) -> tree.Clocks:
+        bounds = tuple(part for part in rest if isinstance(part, tree.TimeBound))
+        return tree.Clocks(str(amount), unit and str(unit), self._span(meta), bounds)
+
+    def time_bound(self, meta: Meta, of: tree.Name, how: tree.Name, limit: Token) -> tree.TimeBound:
+        return tree.TimeBound(f"{of.text} {how.text}", int(limit), self._span(meta))
 
     def output_signature(
         self,

@@ -1001,12 +1001,21 @@ class Network(Struct, frozen=True):
     span: Span
 
 
+class TimeBound(Struct, frozen=True):
+    """A clause of `clocks`: `timers late 100` or `messages within 50`."""
+
+    words: str
+    milliseconds: int
+    span: Span
+
+
 class Clocks(Struct, frozen=True):
     """`clocks drift 0.5 percent`; `amount` is the number as written."""
 
     amount: str
     unit: str | None
     span: Span
+    bounds: tuple[TimeBound, ...] = ()
 
 
 class Migration(Struct, frozen=True):

@@ -26,6 +26,7 @@ from accordant.typecheck import (
     links,
     lists,
     temporal,
+    time_bounds,
     undefined,
     walk,
 )
@@ -400,6 +401,14 @@ _TABLE: Final = (
         "In a formula, the time on the node's clock at which a timer is due; `none` if disarmed.",
         "forall n: Node: n.term = 0 implies deadline(n.retry) is none",
         lambda place, call, _: clocks.deadline(place, call),
+        contextual=True,
+    ),
+    Builtin(
+        "age",
+        ("age(sent M(…) from a to b): int", "age(pending M(…) from a to b): int"),
+        "In an invariant's inequality, the real time since a message was sent, in milliseconds.",
+        "forall n: Node: not age(sent Ping to n) < 0",
+        lambda place, call, _: time_bounds.age(place, call),
         contextual=True,
     ),
 )

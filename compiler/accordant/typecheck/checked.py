@@ -101,10 +101,20 @@ class Network(Placed, frozen=True):
 
 
 class Clocks(Placed, frozen=True):
-    """`clocks drift 1 percent`: numerator and denominator, in lowest terms and below one."""
+    """`clocks drift 1 percent`: numerator and denominator, in lowest terms and below one.
+
+    `late` and `within` are the bounds on timers and on messages, in milliseconds.
+    """
 
     drift: tuple[int, int]
     span: Span
+    late: int | None = None
+    within: int | None = None
+
+    @property
+    def bounded(self) -> bool:
+        """Whether there is such a bound."""
+        return (self.late, self.within) != (None, None)
 
 
 class Message(Placed, frozen=True):
@@ -687,6 +697,15 @@ class Deadline(Placed, frozen=True):
     old: bool = False
 
 
+class Age(Placed, frozen=True):
+    """`age(sent M(…))`, or with `due` `age(pending M(…))`; in inequalities of invariants only."""
+
+    event: Sent
+    due: bool
+    span: Span
+    type: IntType = INT
+
+
 class Armed(Placed, frozen=True):
     """`armed(n.timer(a))`; in liveness proofs only."""
 
@@ -1094,6 +1113,7 @@ Expression: TypeAlias = Union[
     PendingSum,
     Now,
     Deadline,
+    Age,
 ]
 
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked
+from accordant.typecheck import checked, time_bounds
 from accordant.typecheck.context import Context
 from accordant.typecheck.declarations import is_object
 from accordant.typecheck.error_type import broken, failure
@@ -44,7 +44,8 @@ def declared(protocol: tree.Protocol, diagnostics: Diagnostics) -> checked.Clock
         help_ = "at 100 percent a clock may stop; quartz clocks stay within about `200 ppm`"
         message = "the drift must be below 100 percent"
         diagnostics.error(Code.BAD_CLOCKS, message, first.span, help_)
-    return checked.Clocks((drift.numerator, drift.denominator), first.span)
+    bounds = time_bounds.declared(first, diagnostics)
+    return checked.Clocks((drift.numerator, drift.denominator), first.span, *bounds)
 
 
 def are_declared(place: Context) -> bool:

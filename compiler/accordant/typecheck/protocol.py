@@ -38,6 +38,7 @@ from accordant.typecheck.starvation import report_starvation
 from accordant.typecheck.suggestions import listing
 from accordant.typecheck.symbols import Symbols
 from accordant.typecheck.temporal import check_handlers, check_history
+from accordant.typecheck.time_bounds import check_bounds
 from accordant.typecheck.types import (
     BOOL,
     EnumType,
@@ -93,6 +94,7 @@ def survey(
         result = replace(result, integers=uses_integers(result))
         check_finiteness(result, found)
         check_handlers(result, found)
+        check_bounds(result, found)
         objects.check_marked(result, found)
     diagnostics.items.extend(found.sorted())
     if found.has_errors:

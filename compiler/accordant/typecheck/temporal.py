@@ -64,7 +64,7 @@ def check_history(history: checked.Definition, diagnostics: Diagnostics) -> None
             )
     unrecorded = (
         *(checked.Pending, checked.PendingSum, checked.Ahead),
-        *(checked.Now, checked.Deadline, checked.Operation),
+        *(checked.Now, checked.Deadline, checked.Age, checked.Operation),
     )
     for part in walk.everything(history.body):
         if isinstance(part, unrecorded):
