@@ -7,7 +7,7 @@ step takes an event and returns the effects as data, or None if the event is ign
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
 
 NodeId: TypeAlias = str
@@ -262,6 +262,21 @@ def clock_drift(module: Module) -> tuple[int, int] | None:
     """Return the bound on clock drift as numerator and denominator; None without clocks."""
     found: tuple[int, int] | None = _optional(module, "CLOCK_DRIFT", tuple)
     return found
+
+
+def time_bounds(module: Module) -> tuple[int | None, int | None]:
+    """Return the bounds on the lateness of timers and on the delay of messages, in milliseconds."""
+    found: tuple[int | None, int | None] = _optional(module, "TIME_BOUNDS", tuple) or (None, None)
+    return found
+
+
+REAL_TIME: Final = "real time"
+"""Stands for a node among the clock readings of a simulation, if messages have a bound."""
+
+
+def clock_names(module: Module, nodes: Iterable[NodeId]) -> list[NodeId]:
+    """Return whose readings the ticks of a module with clocks have."""
+    return [*nodes, REAL_TIME] if time_bounds(module)[1] else [*nodes]
 
 
 def shared_fields(module: Module) -> Mapping[str, str]:

@@ -20,7 +20,16 @@ from typing import Final, TypeAlias, cast
 
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.contract import CLASSES, METHODS, SCALARS, TABLES, Module, clock_drift, links
+from accordant_runtime.contract import (
+    CLASSES,
+    METHODS,
+    SCALARS,
+    TABLES,
+    Module,
+    clock_drift,
+    links,
+    time_bounds,
+)
 from accordant_runtime.types import Types, TypeTableError
 
 _MARKS: Final = (rb"(?m)^PROTOCOL: Final = ", rb"(?m)^SPEC_SHA256: Final = ")
@@ -216,6 +225,9 @@ def _declarations(module: Module) -> list[str]:
     except (KeyError, TypeError):
         known = False
     problems = [] if known else ["`LINKS` has an entry that this runtime does not know"]
+    bounds = time_bounds(module)
+    if len(bounds) != 2 or not all(b is None or (type(b) is int and b > 0) for b in bounds):
+        problems.append("`TIME_BOUNDS` is not a pair of positive numbers or None")
     match clock_drift(module):
         case None:
             return problems

@@ -40,7 +40,7 @@ from typing import Any, assert_never
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.codec import Codec, CodecError, Json
-from accordant_runtime.contract import Module, NodeId, clock_drift
+from accordant_runtime.contract import Module, NodeId, clock_drift, clock_names
 from accordant_runtime.membership import nodes, parameters
 from accordant_runtime.shared import build_cluster, decode_shared, encode_shared
 from accordant_runtime.step import (
@@ -233,11 +233,12 @@ def _clocks(
 ) -> dict[NodeId, int]:
     if clock_drift(module) is None:
         raise ScheduleError(f"{where}: the spec declares no clocks")
-    if not isinstance(data, dict) or data.keys() != roles.keys():
-        raise ScheduleError(f"{where}: `clocks` needs a reading for each of {', '.join(roles)}")
+    names = clock_names(module, roles)
+    if not isinstance(data, dict) or data.keys() != set(names):
+        raise ScheduleError(f"{where}: `clocks` needs a reading for each of {', '.join(names)}")
     if not all(type(reading) is int and reading >= 0 for reading in data.values()):
         raise ScheduleError(f"{where}: a clock reading is a number of nanoseconds, 0 or more")
-    return {node: data[node] for node in roles}
+    return {node: data[node] for node in names}
 
 
 def decode_cluster(module: Module, data: Json) -> Any:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from accordant_runtime.contract import NodeId
+from accordant_runtime.contract import REAL_TIME, NodeId
 
 from accordant.finite.structure import Row, Value
 from accordant.model.clocks import NANOSECONDS, ClockLayout
@@ -18,7 +18,9 @@ def clock_values(
     found: dict[Symbol, dict[Row, Value]] = {}
     clocks, units = {clock.arguments[0].name: clock for clock in layout.clocks}, layout.units
     for node, reading in readings.items():
-        if (clock := clocks.get(roles[node])) is not None:
+        if node == REAL_TIME and layout.real is not None:
+            found[layout.real] = {("time",): reading * units // NANOSECONDS}
+        elif (clock := clocks.get(roles[node])) is not None:
             found.setdefault(clock, {})[node,] = reading * units // NANOSECONDS
     return found
 

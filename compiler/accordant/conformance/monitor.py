@@ -182,6 +182,8 @@ class Monitor:
         clocks = self.model.clocks
         starts = {} if clocks is None else clock_values(clocks, self._roles, self._readings)
         self._abstraction = Abstraction(self._machine, module, cluster, code, self._swept, starts)
+        if clocks is not None and clocks.real in starts:
+            self._abstraction.set_clocks(starts)  # a run need not start at real time zero
         self._state = self._abstraction.state
         self._now = self._state.structure
         self.properties.follow(self._state)

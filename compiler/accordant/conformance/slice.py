@@ -95,7 +95,7 @@ def without_unused_quorums(model: Model) -> Model:
 
 def without_timed_invariants(model: Model) -> Model:
     """Return the model without the invariants that read clocks, which estimates may violate."""
-    clocks = set(() if model.clocks is None else model.clocks.clocks)
+    clocks = {symbol for symbol in model.symbols if symbol.kind == "clock"}
     kept = (p for p in model.properties if p.kind == "safety" or not clocks & symbols_of(p.formula))
     return replace(model, properties=tuple(kept))
 

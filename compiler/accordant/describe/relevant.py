@@ -5,12 +5,17 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
+from itertools import product
+from typing import cast
 
-from accordant.describe.clocks import deadlines, readings
+from msgspec.structs import replace
+
+from accordant.describe.clocks import deadlines, milliseconds, readings
 from accordant.describe.executions import describe_step, integer_parameters
 from accordant.describe.states import Painter, added, changes
 from accordant.finite.slicing import Cell, slice_of
 from accordant.finite.structure import Structure
+from accordant.model.clocks import stamp_symbol
 from accordant.model.sorts import OpaqueSort
 from accordant.model.system import Model
 from accordant.model.term import FALSE, Sort, Term
@@ -85,9 +90,24 @@ def _state(painter: Painter, state: Structure, cells: Collection[Cell]) -> Itera
     initial = painter.initial.places
     yield from (f"{p} = {value}" for p, value in places.items() if initial.get(p) != value)
     yield from _records(painter, state, cells)
+    yield from _ages(painter, state, cells)
     pending = {symbol.declared for symbol, _ in cells if symbol.kind == "pending"}
     yield from (one for one in picture.pending if _message(one) in pending)
     yield from (f"{p} = {value}" for p, value in places.items() if initial.get(p) == value)
+
+
+def _ages(painter: Painter, state: Structure, cells: Collection[Cell]) -> Iterator[str]:
+    """Yield the ages of the messages whose stamps matter."""
+    if (clocks := painter.model.clocks) is None or clocks.real is None:
+        return
+    (now,), read = state.functions[clocks.real].values(), {symbol for symbol, _ in cells}
+    for layout, word in product(painter.model.messages, ("sent", "pending")):
+        for history in layout.histories:
+            symbol, to = stamp_symbol(history, word == "pending"), history.broadcast_to
+            shown = replace(history, receiver=to) if word == "pending" and to else history
+            for row in sorted(state.relations[symbol] if symbol in read else (), key=str):
+                age = milliseconds(cast(int, now) - cast(int, row[-1]), clocks.units)
+                yield f"age({word} {painter.record('sent', layout, shown, row[:-1])}) = {age}"
 
 
 def _message(record: str) -> str:

@@ -43,6 +43,7 @@ def trace_check(
     """Return the verdict on a recorded run. `properties`: whether any were evaluated."""
     status = {Conforms: "conforms", Deviates: "deviates", Unfinished: "unknown"}[type(verdict)]
     claims = [c for c in common.claims(one.model) if invariants or c.kind != "invariant"]
+    clocks = one.model.clocks
     document = TraceCheck(
         **common.header(one.source.path, module.PROTOCOL, status),
         verdict=status,
@@ -53,6 +54,7 @@ def trace_check(
         left_out=dict(left_out or {}),
         place=None,
         nearest=None,
+        unchecked=["the bounds on timers and messages"] if clocks and clocks.bounded else None,
     )
     match verdict:
         case Conforms(upgrades=upgrades, rollbacks=rollbacks):

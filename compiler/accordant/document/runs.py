@@ -278,7 +278,7 @@ class TraceCheck(Document, frozen=True, kw_only=True, tag="check-trace"):
 
     `undone` steps were lost in a crash, and `lives` is the same as `incarnations`. A deviation is
     at `place`, `nearest` to an action. An unknown result has a `reason` and an `explanation`;
-    no order may satisfy the lines `assumed`.
+    no order may satisfy the lines `assumed`. `unchecked` are bounds that a trace does not show.
     """
 
     verdict: str
@@ -289,6 +289,7 @@ class TraceCheck(Document, frozen=True, kw_only=True, tag="check-trace"):
     left_out: dict[str, str]
     place: Recorded | None
     nearest: str | None
+    unchecked: list[str] | None = None
     undone: int | None = None
     incarnations: int | None = None
     lives: int | None = None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from accordant.interpreter import events
+from accordant.interpreter import events, time_bounds
 from accordant.interpreter.binders import bind, elements, generated, inside, is_builtin, quantified
 from accordant.interpreter.conversion import Unconvertible, convert, counterpart
 from accordant.interpreter.patterns import matcher
@@ -156,6 +156,8 @@ def _builtin(node: tree.CallExpression, scope: Scope, expected: Type) -> Code:
             return combined(items.type, tuple, items)
         case "is_prefix":
             return scope.defined(combined(BOOL, _is_prefix, *scope.alike(node.arguments)))
+        case "age":
+            return time_bounds.age(first)
         case "deadline":
             return _deadline(first, scope)
     return undecided(f"the interpreter has no rule for `{name}`")

@@ -8,7 +8,7 @@ from dataclasses import replace
 from math import floor
 from typing import Final
 
-from accordant.interpreter import calls, domains, events
+from accordant.interpreter import calls, domains, events, time_bounds
 from accordant.interpreter.binders import elements, inside, is_builtin, local, map_from
 from accordant.interpreter.patterns import matcher
 from accordant.interpreter.scope import (
@@ -407,6 +407,8 @@ def _ordering(node: tree.BinaryExpression, scope: Scope) -> Code:
         return rounded
     clocks: list[str | None] = []
     exact = combined(BOOL, compare, *replace(scope, clocks=clocks).alike(sides))
+    if aged := [event for side in sides for event in time_bounds.events_in(side, scope)]:
+        return time_bounds.for_some_ages(aged, exact, scope)
     if None not in clocks:
         return exact if len(set(clocks)) > 1 else rounded
 

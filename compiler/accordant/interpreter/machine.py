@@ -8,7 +8,7 @@ from fractions import Fraction
 from functools import partial
 from typing import NamedTuple
 
-from accordant.interpreter import operations
+from accordant.interpreter import operations, time_bounds
 from accordant.interpreter.patterns import fields_matcher
 from accordant.interpreter.scope import Run, Scope
 from accordant.interpreter.spec import Spec, handlers_of, walk
@@ -39,7 +39,7 @@ class Step(NamedTuple):
 
     `kind` is that of a handler's event, `crash`, `forge`, or `tick`; an upgrade has further ones.
     `peer` sent the message, or receives the forged one. `handler` is None if the event is ignored.
-    The `arguments` of a tick are what the clock of each node gains.
+    The `arguments` of a tick are what the clock of each node gains in the real `time`.
     """
 
     kind: str
@@ -49,6 +49,7 @@ class Step(NamedTuple):
     peer: int | None = None
     handler: tree.Handler | None = None
     old: bool = False  # in an upgrade, whether it is in the terms of the old version
+    time: Fraction = Fraction(0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -218,6 +219,9 @@ class Machine:
             for node, gain in enumerate(step.arguments):
                 if node in after.variables:
                     after.put(node, CLOCK, after.get(node, CLOCK) + gain)
+            after.ticks += ((after.number, step.time),) if self.spec.within else ()
+            for what in time_bounds.overdue(self.spec, after):
+                raise Impossible(f"{what} would be too late")
         elif step.kind == "crash":
             if self.role_of(state.instance, step.node).never_crashes:
                 raise Impossible("the role never crashes")
@@ -256,6 +260,10 @@ class Machine:
             raise Impossible("the role stops")
         _require_phase(state, node, {"start": "new", "recover": "down"}.get(step.kind, "up"))
         row = (step.peer, node, *step.arguments)
+        if step.kind == "message" and self.spec.within:
+            if time_bounds.ages(state, step.name).get(row, 0) > self.spec.within:
+                raise Impossible("the message is too late")
+            state.record("delivered", step.name, row)
         if step.kind == "message" and step.name and not self.spec.order(step.name):
             if all(event.row != row for event in state.events.get(("sent", step.name), ())):
                 raise Impossible("the message was not sent")

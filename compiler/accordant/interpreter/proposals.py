@@ -257,11 +257,13 @@ class Proposer:
                     n for n in (value if isinstance(value, tuple) else [value]) if type(n) is int
                 ]
         gains = [mark - clock for mark in marks if mark > clock] * 3
+        gains += [bound for bound in (spec.late, spec.within) if bound]
         gain = random.choice([*gains, abs(random.choice(self.pool)), 1, Fraction(1, 2)])
         gain += random.choice((0, 0, 0, Fraction(-1, 1000), 1))
         nanoseconds = max(1, -(-gain * 10**6 // rates[node]))
         state.instance.meter.spend(3 * len(rates))
-        return Step("tick", arguments=tuple(Fraction(nanoseconds, 10**6) * rate for rate in rates))
+        time = Fraction(nanoseconds, 10**6)
+        return Step("tick", arguments=tuple(time * rate for rate in rates), time=time)
 
 
 def constant_type(spec: Spec, constant: tree.VariableDeclaration) -> Type:

@@ -93,6 +93,7 @@ class State:
     """A global state. Only the step that makes it changes it, and never a part in place.
 
     `events` are by keyword (`sent`, `output`, …) and name. `pending` is in the order of sending.
+    Under a bound on delay, `ticks` has the number of each tick and the real time that it took.
     """
 
     instance: Instance
@@ -102,17 +103,25 @@ class State:
     previous: State | None = None
     number: int = 0
     mixed: Any = None  # in an upgrade, a `Mixed`
+    ticks: tuple[tuple[int, Fraction], ...] = ()
 
     def successor(self) -> State:
         """Return a copy for the next step to change."""
         variables, events = dict(self.variables), dict(self.events)
         return State(
-            self.instance, variables, events, self.pending, self, self.number + 1, self.mixed
+            self.instance,
+            variables,
+            events,
+            self.pending,
+            self,
+            self.number + 1,
+            self.mixed,
+            self.ticks,
         )
 
     def is_like(self, other: State) -> bool:
         """Whether the two have the same variables, events and pending messages."""
-        mine, theirs = ((s.variables, s.events, s.pending) for s in (self, other))
+        mine, theirs = ((s.variables, s.events, s.pending, s.ticks) for s in (self, other))
         return mine == theirs and self.mixed is None
 
     def get(self, holder: Holder, name: str) -> Value:

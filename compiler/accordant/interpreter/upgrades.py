@@ -52,6 +52,8 @@ class Upgrade(Machine):
         self.old, self.new, self.mode, self.specs = Machine(old), Machine(new), mode, [old, new]
         if set(old.roles) != set(new.roles) or (old.drift is None) != (new.drift is None):
             raise Undecided("the versions differ in their roles or in having clocks")
+        if old.late or old.within or new.late or new.within:
+            raise Undecided("a version has a bound on timers or messages")
         for role in (None, *new.roles):
             for variable in _variables(new, role):
                 other = named(_variables(old, role), variable.name.text)

@@ -9,10 +9,10 @@ from accordant.lower.context import Context
 from accordant.lower.pending import patterns
 from accordant.lower.temporal_symbols import earlier
 from accordant.lower.values import Columns, Names, OptionValue, all_equal
-from accordant.model.clocks import NANOSECONDS, REAL_TIME
-from accordant.model.fairness import pending_symbol, recorded_row
+from accordant.model.clocks import NANOSECONDS, REAL_TIME, stamp_symbol
+from accordant.model.fairness import recorded_row
 from accordant.model.forms import rename
-from accordant.model.layout import History, Leaf
+from accordant.model.layout import Leaf
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import Effect
 from accordant.model.term import (
@@ -63,16 +63,6 @@ REAL_CLOCK: Final = clock_symbol(REAL_TIME)
 def real_time() -> Term:
     """Return real time, in the units of exact clocks."""
     return Apply(REAL_CLOCK, (Element("time", REAL_TIME),))
-
-
-def stamp_symbol(history: History, due: bool) -> Symbol:
-    """Return the relation between a row of a history and the real time of its latest send.
-
-    If `due`, rows always name the receiver, and have their first send since their last delivery.
-    """
-    columns = (pending_symbol(history) if due else history.symbol).arguments
-    name = f"{'due' if due else 'latest'} {history.symbol}"
-    return Symbol(name, (*columns, INT), BOOL, True, 1, "deadline")
 
 
 def _exact(context: Context, now: checked.Now) -> Term:

@@ -23,9 +23,9 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from accordant.lower.clock_terms import REAL_CLOCK, real_time, stamp_symbol
+from accordant.lower.clock_terms import REAL_CLOCK, real_time
 from accordant.lower.temporal import unused_names
-from accordant.model.clocks import ClockLayout
+from accordant.model.clocks import ClockLayout, stamp_symbol
 from accordant.model.fairness import received_row, recorded_row
 from accordant.model.forms import Names, rename, transform
 from accordant.model.history import after_updates

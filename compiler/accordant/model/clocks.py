@@ -9,9 +9,10 @@ from msgspec import Struct
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
-from accordant.model.layout import Flat
+from accordant.model.layout import Flat, History
 from accordant.model.term import (
     BOOL,
+    INT,
     ZERO,
     Apply,
     Arithmetic,
@@ -62,6 +63,19 @@ class TimerLayout(Struct, frozen=True):
 def armed_symbol(role: Sort, timer: str, columns: Iterable[Sort]) -> Symbol:
     """Return `TimerLayout.armed`."""
     return Symbol(f"armed {role}.{timer}", (role, *columns), BOOL, mutable=True)
+
+
+def stamp_symbol(history: History, due: bool) -> Symbol:
+    """Return the relation between a row of a history and the real time of its latest send.
+
+    If `due`, rows always name the receiver, and have their first send since their last delivery.
+    """
+    sender, *rest = history.symbol.arguments
+    columns = (
+        (sender, history.broadcast_to, *rest) if due and history.broadcast_to else (sender, *rest)
+    )
+    name = f"{'due' if due else 'latest'} {history.symbol}"
+    return Symbol(name, (*columns, INT), BOOL, True, 1, "deadline")
 
 
 class ClockLayout(Placed, frozen=True):

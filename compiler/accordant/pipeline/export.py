@@ -47,6 +47,8 @@ def to_tla(one: Compiled, size: Mapping[str, int]) -> Exported:
     one, size, operations = with_operations(one, size)
     model = simplified(one.model, claims(one.model))
     try:
+        if model.clocks is not None and model.clocks.bounded and has_ticks(model):
+            raise Inexpressible("the bound `timers late` or `messages within`")
         if has_ticks(model):
             raise Inexpressible("`clocks`, since a guard or property reads `now` or `deadline`")
         scope, starts = _instance(model, instance_sizes(size, one.model))

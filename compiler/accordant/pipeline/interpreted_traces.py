@@ -187,7 +187,8 @@ class Reader:
         if isinstance(trigger, system.Ticked):
             before, after = self._clocks(index), self._clocks(index + 1)
             gains = (after.get(n, 0) - before.get(n, 0) for n in range(max(after, default=-1) + 1))
-            return [Step("tick", arguments=tuple(gains))]
+            time = Fraction(cast("int", step.arguments[trigger.amount]), 10**6)
+            return [Step("tick", arguments=tuple(gains), time=time)]
         peers: list[int | None] = [None]
         match trigger:
             case system.Received(name, sender):

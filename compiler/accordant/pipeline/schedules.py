@@ -16,7 +16,7 @@ from itertools import islice, pairwise, permutations, product
 from typing import Any, assert_never, cast
 
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import NANOSECONDS, Module
+from accordant_runtime.contract import NANOSECONDS, REAL_TIME, Module
 from accordant_runtime.schedule import Schedule, encode_step, loads
 from accordant_runtime.shared import SHARED, shared_constants
 from accordant_runtime.simulation.record import steps_of
@@ -254,7 +254,7 @@ class _Converter:
                 exact = None if clock is None else cast("int", value_at(clock, (node,), state))
                 reading = passed if exact is None else exact * NANOSECONDS // layout.units
                 readings[self._value(role.sort, node)] = reading
-        return readings
+        return readings | ({REAL_TIME: passed} if layout.within else {})
 
     def shared(self, start: Structure) -> dict[str, Json]:
         """Return the shared constants that the state has, by name."""

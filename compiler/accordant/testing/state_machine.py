@@ -21,6 +21,7 @@ from typing import Any, ClassVar, assert_never
 
 from accordant_runtime.contract import (
     NANOSECONDS,
+    REAL_TIME,
     Effects,
     Message,
     Module,
@@ -260,9 +261,14 @@ class ProtocolMachine(RuleBasedStateMachine):
         ahead.append(self.thresholds.draw(player.nodes[node].code, now, random) or now + 1)
         fast = data.draw(st.frozensets(st.sampled_from(self.choices.nodes)), label="fast")
         rates = {n: denominator + (numerator if n in fast else -numerator) for n in player.clocks}
+        rates |= {REAL_TIME: denominator} if REAL_TIME in rates else {}
         amount = -((player.clocks[node] - random.choice(ahead) * NANOSECONDS) // rates[node])
-        player.clocks |= {n: player.clocks[n] + amount * rate for n, rate in rates.items()}
-        self.steps.append(Tick(tuple(player.clocks.items())))
+        while player.obstacle(
+            tick := Tick(tuple((n, player.clocks[n] + amount * rate) for n, rate in rates.items()))
+        ):
+            amount = amount * 3 // 4  # a bound on timers or messages is in the way
+        player.clocks.update(tick.clocks)
+        self.steps.append(tick)
         if self.monitor is not None and self.monitor.clocks(dict(player.clocks)):
             self.fail(self.monitor)
 

@@ -217,6 +217,11 @@ class Pairing:
     def _timers(self) -> dict[Place, checked.Timer]:
         found = {(owner_of(t), t.name): t for role in self.new.roles for t in role.timers}
         timed = self.old.clocks is not None or self.new.clocks is not None
+        for clocks in (one.clocks for one in (self.old, self.new) if one.clocks):
+            if clocks.bounded:
+                message = "an upgrade can't be proved under `timers late` or `messages within`"
+                help_ = "nodes stand still during an upgrade; start a new cluster"
+                self.conflicts.append(incompatible(message, clocks.span, help_))
         if timed and self.new.clocks is None:  # its delays are not part of the version
             found = {place: _untimed(timer) for place, timer in found.items()}
         for (role_name, name), timer in found.items():

@@ -35,6 +35,7 @@ from accordant_runtime.contract import (
     Send,
     Tell,
     clock_drift,
+    clock_names,
     if_idle,
     pausing,
     stopping,
@@ -114,7 +115,9 @@ class SimulatedCluster:
             raise ClusterFailure(str(error)) from None
         self._world = _World(self.module, Random(seed), latency or Latency())
         if (drift := clock_drift(self.module)) is not None:
-            self._world.clocks = Clocks(roles, drift, Random(f"{seed}:clocks"))
+            self._world.clocks = Clocks(
+                clock_names(self.module, roles), drift, Random(f"{seed}:clocks")
+            )
         self._observer = observer
         self._requests = Requests(self.module, roles)
         self._questions = Questions(self.module)

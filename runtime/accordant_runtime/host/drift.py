@@ -5,6 +5,10 @@ between the question and the answer, so two such samples bound how far this cloc
 between the peer's two readings. The bound is broken only if no instants within the round trips
 explain the readings. Latency and pauses widen these intervals: they can delay an alarm, but cannot
 cause one. Samples outlive connections, so a jump across a peer's reboot is noticed too.
+
+These frames share the connection with messages, so they also sample a bound on message delay. A
+frame took too long if even the latest instant that earlier samples allow for its reading is too
+long ago, or if a round trip took more than twice the bound.
 """
 
 from __future__ import annotations
@@ -18,6 +22,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 
 from accordant_runtime.contract import NANOSECONDS, NodeId
 from accordant_runtime.host.peers import Peers
+from accordant_runtime.host.violations import Violations
 from accordant_runtime.wire.frames import FrameError, frame
 
 PING: Final = 9
@@ -42,7 +47,7 @@ class Comparison:
     def __init__(self, numerator: int, denominator: int) -> None:
         self._slow, self._fast = denominator - numerator, denominator + numerator
         self._first: tuple[int, int] | None = None
-        self._upper = self._lower = 0
+        self._upper = self._lower = self._last = 0
         self.rate = 0.0
 
     def add(self, asked: int, reading: int, answered: int) -> int:
@@ -64,15 +69,33 @@ class Comparison:
             self._first, self._upper, self._lower = (middle, reading), upper, lower
         else:
             self._upper, self._lower = min(self._upper, upper), max(self._lower, lower)
+        self._last = reading
         return excess
+
+    def delay(self, reading: int, arrived: int, asked: int | None = None) -> int:
+        """Return the real time that a frame with a reading took at least, or else its ping did."""
+        own = 0 if asked is None else (arrived - asked) // 2
+        if self._first is not None and reading >= self._last:
+            own = max(own, arrived - (self._fast * reading - self._lower) // self._slow)
+        return own * (self._slow + self._fast) // (2 * self._fast)
 
 
 class DriftMonitor:
-    """Compares the clock `read` with those of all peers; `violations` counts alarms by peer."""
+    """Compares the clock `read` with those of all peers; `violations` counts alarms by peer.
+
+    With a bound of `within` milliseconds on messages, `delays` counts the frames that broke it.
+    """
 
     kinds: Final = (PING, PONG)
 
-    def __init__(self, peers: Peers, read: Callable[[], int], drift: tuple[int, int]) -> None:
+    def __init__(
+        self,
+        peers: Peers,
+        read: Callable[[], int],
+        drift: tuple[int, int],
+        within: int | None = None,
+    ) -> None:
+        self.delays = Violations(within, "peer", peers.members, peers.logger) if within else None
         self._peers = peers
         self._read = read
         self._drift = drift
@@ -111,10 +134,14 @@ class DriftMonitor:
         """Take a ping or a pong; `FrameError` if it is malformed."""
         if len(body) != (_PING if kind == PING else _PONG).size:
             raise FrameError(f"a malformed frame of kind {kind}")
-        if kind == PING:
+        asked, reading = (None, *_PING.unpack(body)) if kind == PING else _PONG.unpack(body)
+        if self.delays is not None:
+            delay = self._comparisons[peer].delay(reading, self._read(), asked)
+            if delay > self.delays.bound * NANOSECONDS + _RESOLUTION:
+                self.delays.add(peer, f"a frame took at least {delay // NANOSECONDS} ms")
+        if asked is None:
             self._send(peer, PONG, body + _PING.pack(self._read()))
             return
-        asked, reading = _PONG.unpack(body)
         excess = self._comparisons[peer].add(asked, reading, self._read())
         if excess:
             self._report(peer, excess)

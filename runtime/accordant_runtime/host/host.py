@@ -32,6 +32,7 @@ from accordant_runtime.contract import (
     given_up,
     legacy_hash,
     links,
+    time_bounds,
 )
 from accordant_runtime.host import joining, lifecycle, zero
 from accordant_runtime.host.admission import Admission
@@ -418,7 +419,7 @@ class Host:
         notes: Mapping[Any, Any],
         clock: NodeClock | None,
     ) -> None:
-        """Provide the durable links and monitor the drift bound, if the module has them."""
+        """Provide the durable links and monitor the time bounds, if the module has them."""
         module, options = self.module, self.options
         if kinds := self._durable_kinds:
             intake = Intake(
@@ -430,10 +431,11 @@ class Host:
             peers.services.append(self._links)
             self.registry.register(self._links)
         if clock is not None and (drift := clock_drift(module)) is not None:
-            monitor = DriftMonitor(peers, clock.read, drift)
+            monitor = DriftMonitor(peers, clock.read, drift, time_bounds(module)[1])
             monitor.violations[self.id] = int(clock.lost > 0)
             peers.services.append(monitor)
-            self.registry.register(monitor)
+            for collector in filter(None, (monitor, monitor.delays, steps.lateness)):
+                self.registry.register(collector)
 
     def _outputs(self, store: Store) -> tuple[Outbox | None, Callable[[int], None]]:
         """Return the outputs that are stored, and what writes down how many of them are taken."""

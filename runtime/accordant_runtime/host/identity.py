@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import Module, NodeId, clock_drift, links
+from accordant_runtime.contract import Module, NodeId, clock_drift, links, time_bounds
 from accordant_runtime.host.config import ClusterConfig
 from accordant_runtime.host.zero import choose, remembered
 from accordant_runtime.membership import parameters
@@ -48,7 +48,7 @@ def describe(module: Module, cluster: Any, constants: Mapping[str, object]) -> s
 
 
 def assumed(module: Module, cluster: Any) -> dict[str, str]:
-    """Return the module's links, drift bound and shared constants as text; empty if it has none.
+    """Return the module's links, time bounds and shared constants as text; empty if it has none.
 
     They are part of the stored identity and of the handshake. So a runtime that does not know them,
     and would run the module without them, can neither open a node's data nor join its cluster.
@@ -62,6 +62,8 @@ def assumed(module: Module, cluster: Any) -> dict[str, str]:
         found["links"] = json.dumps(named, sort_keys=True)
     if (drift := clock_drift(module)) is not None:
         found["clock drift"] = "/".join(map(str, drift))
+    if any(bounds := time_bounds(module)):
+        found["time bounds"] = json.dumps(bounds)
     return found
 
 

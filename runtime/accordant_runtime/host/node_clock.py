@@ -18,9 +18,10 @@ from pathlib import Path
 from random import Random
 from typing import Any, Final, NamedTuple
 
-from accordant_runtime.contract import NANOSECONDS, Message
+from accordant_runtime.contract import NANOSECONDS, Message, Module, time_bounds
 from accordant_runtime.host.clocks import CLOCK, awake_ns, unslewed_ns
 from accordant_runtime.host.timers import Timers
+from accordant_runtime.host.violations import Violations
 
 NOTE: Final = "clock"
 RESERVED: Final = 1_000_000_000
@@ -155,3 +156,49 @@ class ClockedTimers(Timers):
 
     def _missing(self, timer: Message) -> int:
         return -((self._read() - self._earliest.get(timer, 0)) // NANOSECONDS)
+
+
+class PunctualTimers(ClockedTimers):
+    """Timers under a bound on lateness. They never wait longer after the node has stood still.
+
+    A timer that is overdue breaks the bound even if a step restarts or stops it before it fires.
+    """
+
+    def __init__(self, *timers: Any, module: Module, logger: Any) -> None:
+        super().__init__(*timers)
+        self._patient = False
+        self._names = {class_: name for (_, name), class_ in module.TIMERS.items()}
+        bound = time_bounds(module)[0] or 0
+        self.violations = Violations(bound, "timer", self._names.values(), logger)
+        self._highest: dict[Message, int] = {}
+
+    def arm(self, timer: Message, low: int, high: int) -> None:
+        """Start or restart a timer."""
+        self._end(timer)
+        self._highest[timer] = self._read() // NANOSECONDS + high
+        super().arm(timer, low, high)
+
+    def resume(self, timer: Message, low: int, high: int) -> None:
+        """Start a timer anew; it is not known by how much that delays it."""
+        self.violations.add(self._names[type(timer)], "it was running when the process ended")
+        super().resume(timer, low, high)
+
+    def disarm(self, timer: Message) -> None:
+        """Stop a timer."""
+        self._end(timer)
+        super().disarm(timer)
+
+    def claim(self, timer: Message, number: int) -> bool:
+        """Say whether a timer is due."""
+        highest = self._highest.pop(timer, None)  # one that woke early is stopped, and runs on
+        due = super().claim(timer, number)
+        if highest is not None:
+            self._highest[timer] = highest
+        if due:
+            self._end(timer)
+        return due
+
+    def _end(self, timer: Message) -> None:
+        now = self._read() // NANOSECONDS
+        if (late := now - self._highest.pop(timer, now)) > self.violations.bound:
+            self.violations.add(self._names[type(timer)], f"it is {late} ms late")

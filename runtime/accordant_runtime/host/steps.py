@@ -45,6 +45,7 @@ from accordant_runtime.contract import (
     Write,
     if_idle,
     pausing,
+    time_bounds,
     volatile_outputs,
 )
 from accordant_runtime.effects import Questions, carrier
@@ -52,13 +53,14 @@ from accordant_runtime.host.application import Application
 from accordant_runtime.host.clocks import Sleep
 from accordant_runtime.host.events import COMMIT, DELIVER, FIRST, REQUEST, STAGED, TIMEOUT, Event
 from accordant_runtime.host.links import Links
-from accordant_runtime.host.node_clock import ClockedTimers, NodeClock
+from accordant_runtime.host.node_clock import ClockedTimers, NodeClock, PunctualTimers
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.restarts import PAUSED, TIMERS, WHOLE, Beginning, RunningTimers
 from accordant_runtime.host.state_log import States
 from accordant_runtime.host.statistics import Statistics
 from accordant_runtime.host.timers import Timers
 from accordant_runtime.host.trace import Trace
+from accordant_runtime.host.violations import Violations
 from accordant_runtime.outbox import DISCARDED, Outbox
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout, answered
 from accordant_runtime.storage.files import ValueFile
@@ -227,11 +229,17 @@ class Steps:
         types = Types(node.module)
         single = [c for c in node.module.TIMERS.values() if not types.of_class(c).names]
         self._clock = clock
+        self.lateness: Violations | None = None
         self._now: int | None = None  # of the step being taken
         if clock is None:
             self._timers, self._sleep = Timers(loop, self._fire, single, random), Sleep()
         else:
-            self._timers = ClockedTimers(loop, self._fire, single, random, clock.read)
+            timers = loop, self._fire, single, random, clock.read
+            if time_bounds(node.module)[0] is None:
+                self._timers = ClockedTimers(*timers)
+            else:
+                self._timers = PunctualTimers(*timers, module=node.module, logger=node.logger)
+                self.lateness = self._timers.violations
             self._sleep = Sleep(clock.asleep)
         self._states = States(loop, node)
         self._outbox = outbox
@@ -267,7 +275,7 @@ class Steps:
         Timers that ran when a node paused start anew.
         """
         for timer, (low, high) in self._paused.items():
-            self._timers.arm(timer, low, high)
+            self._timers.resume(timer, low, high)
         self._loop.call_soon(self._begin)
 
     def _begin(self) -> None:

@@ -64,6 +64,7 @@ class Timers:
         self._single = {class_: _Alarm() for class_ in single}
         self._alarms: dict[Message, _Alarm] = {}
         self._number = 0
+        self._patient = True
 
     def arm(self, timer: Message, low: int, high: int) -> None:
         """Let `timer` run out in `low` to `high` milliseconds, whether it is armed or not."""
@@ -76,7 +77,7 @@ class Timers:
             self._fire(timer, alarm.number)
             return
         alarm.deadline = deadline = self._time() + delay / 1000
-        alarm.grace = low / 1000 if low < high else 0.0
+        alarm.grace = low / 1000 if low < high and self._patient else 0.0
         handle = alarm.handle
         if handle is not None:
             if alarm.wakes <= deadline:
@@ -84,6 +85,10 @@ class Timers:
             handle.cancel()
         alarm.wakes = deadline
         alarm.handle = self._loop.call_at(deadline, self._wake, timer, alarm)
+
+    def resume(self, timer: Message, low: int, high: int) -> None:
+        """Arm a timer that was running when the process ended."""
+        self.arm(timer, low, high)
 
     def is_armed(self, timer: Message) -> bool:
         """Whether `timer` is running, or has fired and is still to be handled."""

@@ -7,7 +7,15 @@ from dataclasses import replace
 from random import Random
 from typing import Any, Final
 
-from accordant_runtime.contract import NANOSECONDS, Arm, Module, NodeId, Role, shared_fields
+from accordant_runtime.contract import (
+    NANOSECONDS,
+    REAL_TIME,
+    Arm,
+    Module,
+    NodeId,
+    Role,
+    shared_fields,
+)
 from accordant_runtime.membership import parameters
 from accordant_runtime.step import Handled, Tick
 from accordant_runtime.types import IntegerShape, Types, inside
@@ -33,6 +41,9 @@ class Clocks:
         self._numerator, self._denominator = drift[0], drift[1] * _FULL
         self.readings = {node: random.randrange(10 ** random.randint(0, 15)) for node in nodes}
         self._offsets = {node: self._offset() for node in self.readings}
+        self._drifting = [node for node in self.readings if node != REAL_TIME]
+        if REAL_TIME in self.readings:
+            self.readings[REAL_TIME] = self._offsets[REAL_TIME] = 0
         self._wandering = random.choice(_WANDERING)
         self._time = 0
 
@@ -51,7 +62,7 @@ class Clocks:
             drift = passed * abs(offset) * self._numerator // self._denominator
             self.readings[node] += passed + (drift if offset > 0 else -drift)
         if self._random.random() < self._wandering:
-            self._offsets[self._random.choice(list(self._offsets))] = self._offset()
+            self._offsets[self._random.choice(self._drifting)] = self._offset()
         return Tick(tuple(self.readings.items()))
 
     def now(self, node: NodeId) -> int:

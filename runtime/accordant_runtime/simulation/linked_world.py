@@ -6,6 +6,9 @@ from above. Only the head of a fifo link is in the heap, so whatever delays it d
 Protocols with clocks go wrong within milliseconds of a deadline that may be minutes away. So a
 pause often ends when some node's clock reaches one of its thresholds. And requests that keep
 restarting a long timer would keep it from ever firing, so there are quiet periods without them.
+
+Under bounds on time, a timer or durable message that would be too late happens at its last instant
+instead, whatever pause or partition is in its way. Other messages that are too late are lost.
 """
 
 from __future__ import annotations
@@ -19,11 +22,13 @@ from typing import Any, Final
 from accordant_runtime.contract import (
     NANOSECONDS,
     Arm,
+    Link,
     Message,
     Module,
     NodeId,
     Send,
     clock_drift,
+    clock_names,
     if_idle,
     links,
 )
@@ -31,6 +36,8 @@ from accordant_runtime.node import Node
 from accordant_runtime.simulation.clocks import Clocks, Thresholds
 from accordant_runtime.simulation.faults import Faults
 from accordant_runtime.simulation.observer import Witness
+from accordant_runtime.simulation.record import Lost
+from accordant_runtime.simulation.time_bounds import Limits, Sending
 from accordant_runtime.simulation.world import (
     DELIVER,
     HEAL,
@@ -77,7 +84,11 @@ class DeclaredWorld(VirtualWorld):
         self._queues = defaultdict[tuple[NodeId, NodeId], deque[tuple[int, Message]]](deque)
         self._waiting: list[tuple[NodeId, Node, Message]] = []
         drift = clock_drift(module)
-        self.clocks = None if drift is None else Clocks(nodes, drift, timing)
+        self.clocks = None if drift is None else Clocks(clock_names(module, nodes), drift, timing)
+        self._limits = limits = Limits(module)
+        self.bounded = bool(limits.late or limits.within)
+        self._within = (limits.within or 0) * 1000
+        self._owed = defaultdict[Sending, deque[int]](deque)  # the limits of durable copies
         self._thresholds = Thresholds(module, cluster)
         self._timing = timing
         self._deadlines: dict[tuple[NodeId, Message], int] = {}
@@ -102,8 +113,31 @@ class DeclaredWorld(VirtualWorld):
                 wait = clocks.until(node.id, self._deadlines[node.id, content])
                 self.schedule(self.now + wait, kind, node, content, about)  # the rate has changed
                 return False
+        if kind == DELIVER and self._within:
+            expired = self._limits.expired((about, node.id, content), self.now * 1000)
+            self.counts["lost"] += expired
+            if expired and self.witness.recording:
+                self.witness.records.append(Lost(self.now, about, node.id, content, "loss"))
+            return not expired
         cut = kind == DELIVER and self.nodes[about].side != node.side
         return not (cut and self.retains(about, node, content))
+
+    def hurry(self) -> None:
+        """Move to the front the event that would be too late after the next one, if any would."""
+        limits = [(limit, e) for e in self.heap if (limit := self._last_instant(e)) is not None]
+        if limits and (first := min(limits))[0] < self.heap[0][0]:
+            limit, event = first
+            self.heap[self.heap.index(event)] = (max(limit, self.now), *event[1:])
+            heapify(self.heap)
+            self._paused.pop(event[3].id, None)
+
+    def _last_instant(self, event: Event) -> int | None:
+        _, _, kind, node, content, about = event
+        if kind == TIMEOUT and self._limits.late and node.timers.get(content) == about:
+            assert self.clocks is not None
+            return self.now + self.clocks.until(node.id, self._limits.timers[node.id, content]) - 2
+        owed = self._owed.get((about, node.id, content)) if kind == DELIVER else None
+        return owed[0] if owed else None
 
     def resumes(self, node: Node) -> int | None:
         """Return when an event of a paused node happens instead; None if the node is running."""
@@ -120,6 +154,11 @@ class DeclaredWorld(VirtualWorld):
         """Put a message on its way, with the faults that its link allows."""
         message, faults = effect.message, self._faults
         link, receiver = self._links.get(type(message)), self.nodes[effect.receiver]
+        if self._within:
+            link, sending = link or Link(), (node.id, receiver.id, message)
+            self._limits.send(sending, Link(), self.now * 1000)
+            if link.durable:
+                self._owed[sending].append(self.now + self._within)
         if link is None or (not link.durable and node.side != receiver.side):
             super().send(node, effect)
             return
@@ -130,6 +169,8 @@ class DeclaredWorld(VirtualWorld):
             luck = 1.0  # untouched
         if self._trouble and luck <= self._trouble:
             arrival = self._disturb(luck, node.id, receiver, message)
+        if self._within:
+            arrival = min(arrival, self.now + self._within)
         if arrival:
             self.post(arrival, node.id, receiver, message)
 
@@ -151,7 +192,11 @@ class DeclaredWorld(VirtualWorld):
 
     def consume(self, step: Handled) -> None:
         """Take the message of a step off its link."""
-        if isinstance(step, Deliver) and self._is_fifo(step.message):
+        if not isinstance(step, Deliver):
+            return
+        if self._owed and (owed := self._owed.get((step.sender, step.node, step.message))):
+            owed.popleft()
+        if self._is_fifo(step.message):
             queue = self._queues[step.sender, step.node]
             queue.popleft()
             if queue:
@@ -194,6 +239,7 @@ class DeclaredWorld(VirtualWorld):
             deadline = self._deadlines[node.id, effect.timer] = self.clocks.deadline(
                 node.id, effect
             )
+            self._limits.arm(node.id, effect, self.clocks.now(node.id))
             number = node.timers[effect.timer] = self._ticket()
             time = self.now + self.clocks.until(node.id, deadline)
             self.schedule(time, TIMEOUT, node, effect.timer, number)

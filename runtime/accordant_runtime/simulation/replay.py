@@ -6,7 +6,8 @@ or not they are armed, as the model allows and as a clock that went wrong would 
 execution of the model is one of the code, and what a replay shows is the code's own doing.
 
 What a module declares restricts this, as in its model: `at most once` and `fifo` links deliver each
-copy once, the latter in order; clocks keep to their drift, and timers to their deadlines.
+copy once, the latter in order; clocks keep to their drift, and timers to their deadlines;
+and no timer or message is later than the module's bounds allow.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from accordant_common.errors import AccordantError
 
 from accordant_runtime.contract import (
     NANOSECONDS,
+    REAL_TIME,
     Arm,
     Disarm,
     Effects,
@@ -29,6 +31,7 @@ from accordant_runtime.contract import (
     Send,
     Tell,
     clock_drift,
+    clock_names,
     if_idle,
     stopping,
     volatile_outputs,
@@ -44,6 +47,7 @@ from accordant_runtime.simulation.links import InFlight
 from accordant_runtime.simulation.network import Sent
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.simulation.record import Record, Taken
+from accordant_runtime.simulation.time_bounds import Limits
 from accordant_runtime.step import (
     ASSERTION_ERRORS,
     Crash,
@@ -245,7 +249,9 @@ class Player:
         self.sent = Sent()
         self.in_flight = InFlight(module)
         self._drift = clock_drift(module)
-        self.clocks = {node: schedule.clocks.get(node, 0) for node in self.nodes if self._drift}
+        names = clock_names(module, self.nodes) if self._drift else ()
+        self.clocks = {node: schedule.clocks.get(node, 0) for node in names}
+        self._limits = Limits(module)
         self.deadlines: dict[tuple[NodeId, Message], int] = {}
         self.told: list[tuple[NodeId, Message]] = []
         self.armed: dict[tuple[NodeId, Message], None] = {}  # a set in order
@@ -274,7 +280,8 @@ class Player:
         if isinstance(step, Tick):
             if self._drift is None:
                 return "the spec declares no clocks"
-            return drift_obstacle(self._drift, self.clocks, self.clocks | dict(step.clocks))
+            after = self.clocks | dict(step.clocks)
+            return drift_obstacle(self._drift, self.clocks, after) or self._overdue(after)
         node = self.nodes[step.node]
         timed = self.clocks and not isinstance(step, Crash | Restart | Forge)
         if timed and (now := getattr(step, "now", None)) != self._now(node.id):
@@ -291,6 +298,8 @@ class Player:
                     return f"{sender} never sent {show(message)} to {node.id}"
                 if (reason := self.in_flight.obstacle(step)) is not None:
                     return reason
+                if self._limits.expired((sender, node.id, message), self.clocks.get(REAL_TIME, 0)):
+                    return f"{show(message)} was sent more than {self._limits.within} ms ago"
             case Timeout(timer=timer) if self.clocks and node.up:
                 if (deadline := self.deadlines.get((node.id, timer))) is None:
                     return f"{show(timer)} of {node.id} is not armed"
@@ -301,6 +310,16 @@ class Player:
             case _:
                 assert_never(step)
         return None if node.up else f"{node.id} is down"
+
+    def _overdue(self, clocks: Mapping[NodeId, int]) -> str | None:
+        """Return what has to happen before the clocks reach some readings."""
+        for node, timer in self.deadlines if self._limits.late else ():
+            if clocks[node] > self._limits.timers[node, timer]:
+                return f"{show(timer)} of {node} would be more than {self._limits.late} ms late"
+        up = {node.id: node.up for node in self.nodes.values()}
+        for sender, node, message in self._limits.overdue(clocks.get(REAL_TIME, 0), up):
+            return f"{show(message)} from {sender} to {node} has to be delivered before that time"
+        return None
 
     def alike(self, step: Entry) -> Deliver | None:
         """Return `step` with the latest message of its kind that was sent, if there is one."""
@@ -333,6 +352,9 @@ class Player:
             raise Unanswered(node.id, asked[0])
         if isinstance(step, Deliver):
             self.in_flight.remove(step)
+            if self._limits.within:
+                more = step.message in self.in_flight.copies(step)
+                self._limits.deliver((step.sender, node.id, step.message), more)
         elif isinstance(step, Timeout):
             self.deadlines.pop((node.id, step.timer), None)
         self._carry_out(node, effects or ())
@@ -342,6 +364,9 @@ class Player:
         """Let a message be delivered from now on."""
         self.sent.add(sender, receiver, message)
         self.in_flight.add(sender, receiver, message)
+        if self._limits.within:
+            link = self.in_flight.link(message)
+            self._limits.send((sender, receiver, message), link, self.clocks[REAL_TIME])
 
     # --- the world of the nodes ------------------------------------------------------------------
 
@@ -360,6 +385,7 @@ class Player:
         self.armed[node.id, effect.timer] = None
         if self.clocks and not (if_idle(effect) and (node.id, effect.timer) in self.deadlines):
             self.deadlines[node.id, effect.timer] = self._now(node.id) + effect.low
+            self._limits.arm(node.id, effect, self._now(node.id))
 
     def disarm(self, node: Node, effect: Disarm) -> None:
         """Forget the deadline. Without clocks, the timer may fire all the same."""

@@ -258,6 +258,8 @@ class Simulation:
                 turns.poll(taken)
             elif idle == turns.patience:
                 turns.wake()
+            if declared is not None and declared.bounded:
+                declared.hurry()
             event = pop(heap)
             time, _, kind, node, content, about = event
             idle += 1

@@ -2,7 +2,7 @@
 
 A few hundred steps cover seconds of virtual time, or milliseconds beside a fast heartbeat. So time
 jumps to the deadline of a timer that the run would not reach, as if all nodes were paused until
-then. No timer fires early, and the model has no upper bound on any delay, so the run is still an
+then. No timer fires early, and the world keeps any upper bounds on delays, so the run is still an
 execution of the model. Jumps are spaced by steps, which leaves room for their consequences.
 """
 

@@ -44,6 +44,9 @@ def trace_lines(run: TraceCheck) -> Iterator[str]:
             yield f"  {claim}: its history of {plural(count, 'operation')} is linearizable"
         if run.undone:
             yield f"  {plural(run.undone, 'step')} omitted: not yet durable when the node crashed"
+        yield from (
+            f"  not checked: {what}; the nodes monitor them" for what in run.unchecked or ()
+        )
     yield from left_out_rows(run.left_out)
 
 

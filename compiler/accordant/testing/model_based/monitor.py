@@ -39,6 +39,7 @@ from accordant.conformance.actions import event_shapes, picked
 from accordant.conformance.coverage import event_of
 from accordant.conformance.effects import Occurrence
 from accordant.conformance.monitor import Monitor
+from accordant.conformance.slice import without_timed_invariants
 from accordant.finite.stepping import Change
 from accordant.model import system
 from accordant.model.system import Action, Model
@@ -115,6 +116,8 @@ class PlayedMonitor(Monitor):
         invariants: bool = True,
         omissions: bool = False,
     ) -> None:
+        if model.clocks is not None and model.clocks.bounded:  # the code may cancel idle timers
+            model = without_timed_invariants(model)
         super().__init__(model, invariants=invariants)
         self.cast = cast
         self.branches = Branches(self._machine, roles)
