@@ -32,15 +32,15 @@
   "send" "sent" "shrinks" "single" "some" "start" "stops" "survives" "timeout" "to" "unreachable"
   "violation" "volatile" "when" "where" "with" "without"))
 (defconst accord--functions '(
-  "abs" "all" "any" "deadline" "enumerate" "is_prefix" "len" "max" "min" "old" "range" "repeated"
-  "size" "sum"))
+  "abs" "age" "all" "any" "deadline" "enumerate" "is_prefix" "len" "max" "min" "old" "range"
+  "repeated" "size" "sum"))
 
 (defvar accord-mode-font-lock
   `((,(concat "^\\s-*"
               (regexp-opt accord--declarations 'symbols)
               "\\s-+\\(\\sw\\(?:\\sw\\|\\s_\\)*\\)")
      (1 font-lock-keyword-face) (2 font-lock-function-name-face))
-    ("^\\(?:network\\|clocks +drift\\|upgrade +invariant\\|upgrades +from\\)\\_>\\|\\_<\\(?:when +stable\\|with +fair\\|to +always\\|fifo\\|at most once\\|reliable\\|unreliable\\)\\_>" . font-lock-keyword-face)
+    ("^\\(?:network\\|clocks +drift\\|upgrade +invariant\\|upgrades +from\\)\\_>\\|\\_<\\(?:timers +late\\|messages +within\\|when +stable\\|with +fair\\|to +always\\|fifo\\|at most once\\|reliable\\|unreliable\\)\\_>" . font-lock-keyword-face)
     (,(regexp-opt accord--keywords 'symbols) . font-lock-keyword-face)
     (,(concat (regexp-opt accord--functions 'symbols) "(") 1 font-lock-builtin-face)
     ("\\_<\\(pending\\|invoked\\|linearized\\) +[A-Z]" 1 font-lock-keyword-face)

@@ -23,6 +23,7 @@ order decides what the nodes do.
 Where nodes may be Byzantine, `{"step": "forge", "node": "n1", "to": "n2", "message": …}` is one of
 them sending what it likes.
 
+With a bound on message delay, `"real time"` is one more clock.
 With shared constants, the header has `"shared"`. With clocks, it has their first readings in
 nanoseconds, `"clocks": {"p1": 0, …}`; `{"step": "tick", "clocks": …}` lets time pass until they
 have other readings, and the step of a handler has `"now"`, in milliseconds.

@@ -188,6 +188,7 @@ def test_the_pins_cover_every_kind_of_node():
     never_code = {"Assume", "CallDefinition", "Comprehension", "InPhase", "IsFaulty"}
     never_code |= {"Quantified", "Recalled", "Sent", "Survives"}
     never_code |= {
+        "Age",
         "Ahead",
         "Armed",
         "Deadline",

@@ -22,7 +22,8 @@ from lsprotocol import types
 from tests.editor.client import at
 
 CONTEXT = """protocol Examples
-clocks drift 0
+clocks drift 0, messages within 50
+message Ping
 request Elect
 output Elected(term: int)
 role Node:
@@ -32,13 +33,15 @@ role Node:
         term += 1
         output Elected(term)
         arm retry
-    on timeout retry: pass
+    on timeout retry: send Ping to self
+    on Ping: pass
 """
 LEMMAS = """
 invariant natural: forall n: Node: n.term >= 0
 invariant past: forall n: Node, t: int: output Elected(t) at n implies t <= n.term
 """
-EXAMPLES = "".join(f"safety {name}_example: {b.example}\n" for name, b in BUILTINS.items())
+KINDS = {name: "invariant" if name == "age" else "safety" for name in BUILTINS}
+EXAMPLES = "".join(f"{KINDS[name]} {name}_example: {b.example}\n" for name, b in BUILTINS.items())
 
 
 def source(claims: str) -> Source:
@@ -58,7 +61,7 @@ def test_the_interpreter_finds_the_examples_true() -> None:
 
 @pytest.mark.parametrize("name", BUILTINS)
 def test_the_interpreter_finds_a_negated_example_false(name: str) -> None:
-    negated = source(f"safety negated: not ({BUILTINS[name].example})\n")
+    negated = source(f"{KINDS[name]} negated: not ({BUILTINS[name].example})\n")
     assert search(Machine(Spec(negated))).violation is not None
 
 

@@ -484,7 +484,9 @@ class Monitor:
         self._nearest = tuple(nearest)
         if differences:
             return "; or ".join(dict.fromkeys(differences))
-        return f"{step.node} took a step that the model does not allow in this state"
+        within = isinstance(step, Deliver) and self.model.clocks and self.model.clocks.within
+        needs = f"; it needs a message that was sent within {within} ms" if within else ""
+        return f"{step.node} took a step that the model does not allow in this state{needs}"
 
     def _move(
         self, action: Action, arguments: Mapping[Var, Hashable], change: Mapping[Symbol, Change]

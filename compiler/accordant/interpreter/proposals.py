@@ -257,7 +257,8 @@ class Proposer:
                     n for n in (value if isinstance(value, tuple) else [value]) if type(n) is int
                 ]
         gains = [mark - clock for mark in marks if mark > clock] * 3
-        gains += [bound for bound in (spec.late, spec.within) if bound]
+        bounds = [bound for bound in (spec.late, spec.within) if bound]
+        gains += [gain + bound for bound in bounds for gain in (0, *gains)]
         gain = random.choice([*gains, abs(random.choice(self.pool)), 1, Fraction(1, 2)])
         gain += random.choice((0, 0, 0, Fraction(-1, 1000), 1))
         nanoseconds = max(1, -(-gain * 10**6 // rates[node]))

@@ -86,7 +86,8 @@ def compare_clocks(context: Context, comparison: checked.Compare) -> Term | None
     if not isinstance(left.type, types.IntType):
         return None
     clocks = [*_clocks_in(left), *_clocks_in(right)]
-    stamps = {age: context.names.fresh("stamp", INT) for age in ages_in(comparison)}
+    ages = {id(age): age for age in ages_in(comparison)}  # equal ones may match different messages
+    stamps = {key: context.names.fresh("stamp", INT) for key in ages}
     nodes = (context.term(now.node) for now in clocks if isinstance(now, checked.Now))
     if not stamps and (len(clocks) < 2 or len(set(nodes)) < 2):
         return None
@@ -95,8 +96,8 @@ def compare_clocks(context: Context, comparison: checked.Compare) -> Term | None
         low, high = high, low
     holds = at_most(low, high)
     holds = holds if comparison.operator in ("<=", ">=") else negation(holds)
-    for age, stamp in stamps.items():
-        holds = exists((stamp,), conjunction((_stamped(context, age, stamp), holds)))
+    for key, stamp in stamps.items():
+        holds = exists((stamp,), conjunction((_stamped(context, ages[key], stamp), holds)))
     return holds
 
 
@@ -131,15 +132,13 @@ def _clocks_in(expression: checked.Expression) -> Iterator[checked.Now | checked
             pass
 
 
-def _scaled(
-    context: Context, expression: checked.Expression, stamps: Mapping[checked.Age, Var]
-) -> Term:
+def _scaled(context: Context, expression: checked.Expression, stamps: Mapping[int, Var]) -> Term:
     """Lower milliseconds to the units of exact clocks, without rounding the clocks."""
     match expression if any(_clocks_in(expression)) else None:
         case checked.Now() as now:
             return _exact(context, now)
         case checked.Age() as age:
-            return arithmetic("-", real_time(), stamps[age])
+            return arithmetic("-", real_time(), stamps[id(age)])
         case checked.Call(arguments=arguments, value=value):
             context.evaluate(arguments)
             return _scaled(context, value, stamps)

@@ -43,6 +43,7 @@ _TEMPORAL = {
 }
 
 
+BOUNDS = "write `clocks drift 1 percent, timers late 100, messages within 50`, in milliseconds"
 DRIFT = "write `clocks drift 1 percent`, `clocks drift 200 ppm` or `clocks drift 0`"
 
 _LINKS = {
@@ -71,6 +72,8 @@ def _for_systems(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> s
         if first.type == "NETWORK":
             return _LINKS.get(word) or f"{known}: write `network fifo, reliable`"
         return _LINKS.get(word) or (known if "LPAR" not in kinds else None)
+    if first.type == "CLOCKS" and ("COMMA" in types or word in ("timers", "messages")):
+        return BOUNDS
     if first.type == "CLOCKS":
         return f"write `{last} percent`" if token.type == "REMAINDER" else DRIFT
     if first.type == "LINEARIZABLE":

@@ -13,7 +13,7 @@ from typing import assert_never
 from lark import Token
 
 from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
-from accordant.syntax.foreign_syntax import DRIFT, DURATIONS, IMPORTS, for_bar
+from accordant.syntax.foreign_syntax import BOUNDS, DRIFT, DURATIONS, IMPORTS, for_bar
 from accordant.syntax.indentation import DEDENT, INDENT, NEWLINE, Problem
 from accordant.syntax.token_names import word_of
 from accordant.syntax.words import CONDITION_TYPES, DECLARATION_WORDS, FUNCTIONS, can_be_name
@@ -249,7 +249,7 @@ def _report_number(token: Token, span: Span, line: list[Token], diagnostics: Dia
         if digits.isdigit() and factor is not None:
             help += f": write `{int(digits) * factor}`"
     elif line and line[0].type == "CLOCKS":
-        help = DRIFT
+        help = BOUNDS if "," in line else DRIFT
     elif (
         (unit := text.lstrip("0123456789")) in DURATIONS
         and len(text) < 19

@@ -7,13 +7,13 @@ from typing import Final
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
+from accordant.syntax.foreign_syntax import BOUNDS
 from accordant.typecheck import checked, events, walk
 from accordant.typecheck.context import Context
 from accordant.typecheck.error_type import failure
 from accordant.typecheck.mode import Mode
 
 _CLAUSES: Final = ("timers late", "messages within")
-_WRITE: Final = "write `clocks drift 1 percent, timers late 100, messages within 50`"
 _AGE: Final = "write `age(sent M(…) to n) <= e`, with `<`, `<=`, `>` or `>=`, in an `invariant`"
 
 
@@ -22,7 +22,7 @@ def declared(clocks: tree.Clocks, diagnostics: Diagnostics) -> tuple[int | None,
     found: dict[str, int] = {}
     for bound in clocks.bounds:
         if bound.words not in _CLAUSES:
-            diagnostics.error(Code.BAD_CLOCKS, f"`{bound.words}` is no bound", bound.span, _WRITE)
+            diagnostics.error(Code.BAD_CLOCKS, f"`{bound.words}` is no bound", bound.span, BOUNDS)
         elif bound.words in found:
             message = f"`{bound.words}` is written twice"
             diagnostics.error(Code.BAD_CLOCKS, message, bound.span, "keep the larger bound")
@@ -42,7 +42,7 @@ def age(place: Context, call: tree.CallExpression) -> checked.Expression | None:
             return None
     clocks = place.symbols.declarations.protocol.clocks
     if not any(bound.words == _CLAUSES[1] for one in clocks for bound in one.bounds):
-        return place.error(Code.BAD_CLOCKS, "`age` needs `messages within`", call.span, _WRITE)
+        return place.error(Code.BAD_CLOCKS, "`age` needs `messages within`", call.span, BOUNDS)
     if place.mode is not Mode.FORMULA:
         return place.error(Code.FORMULA_IN_CODE, "code can't read an age", call.span, _AGE)
     if message is None or (found := events.pattern(place, node, message)) is None:
@@ -119,22 +119,19 @@ def _is_awaited(event: checked.Event, clocks: checked.Clocks, reliable: set[str]
     return isinstance(event, checked.StartEvent) and bool(reliable)
 
 
-def _ages(protocol: checked.Protocol) -> Iterator[tuple[str, Span, str]]:
-    """Yield the misplaced ages. Only invariants have them, since no run shows real time."""
-    for claim in (*protocol.roles, *protocol.properties, *protocol.scenarios, *protocol.facts):
-        parts = _parts(claim)
-        allowed = isinstance(claim, checked.Property) and claim.kind == "invariant"
-        allowed = allowed and not any(getattr(part, "old", False) for part in parts)
-        compared = [a for part in parts if isinstance(part, checked.Compare) for a in ages_in(part)]
-        for part in (one for one in parts if isinstance(one, checked.Age)):
-            if not allowed:
+def _ages(p: checked.Protocol) -> Iterator[tuple[str, Span, str]]:
+    """Yield the misplaced ages. Only invariants have them, since no trace shows real time."""
+    for owner in (*p.roles, *p.objects, *p.properties, *p.scenarios, *p.facts):
+        parts = [*checked.walk(owner)]
+        calls = [part for part in parts if isinstance(part, checked.CallDefinition)]
+        parts += (part for call in calls for part in walk.everything(call.definition.body))
+        is_invariant = isinstance(owner, checked.Property) and owner.kind == "invariant"
+        if not is_invariant or any(getattr(part, "old", False) for part in parts):
+            for part in (one for one in parts if isinstance(one, checked.Age)):
                 yield "`age` can stand only in an `invariant` without `old`", part.span, _AGE
-            elif part not in compared:
-                yield "an age can only be added, multiplied and compared", part.span, _AGE
-
-
-def _parts(node: object) -> list[object]:
-    """Return all parts of a node, and of the definitions that it calls."""
-    own: list[object] = [*checked.walk(node)]
-    calls = (part for part in own if isinstance(part, checked.CallDefinition))
-    return [*own, *(part for call in calls for part in walk.everything(call.definition.body))]
+        else:
+            assert isinstance(owner, checked.Property)
+            for whole in (one for one in walk.everything(owner.body) if not any(ages_in(one))):
+                operands = (o for o in walk.parts(whole) if not isinstance(o, checked.Compare))
+                for part in (one for operand in operands for one in ages_in(operand)):
+                    yield "an age can only be added, multiplied and compared", part.span, _AGE

@@ -220,7 +220,7 @@ class Pairing:
         for clocks in (one.clocks for one in (self.old, self.new) if one.clocks):
             if clocks.bounded:
                 message = "an upgrade can't be proved under `timers late` or `messages within`"
-                help_ = "nodes stand still during an upgrade; start a new cluster"
+                help_ = "nodes stand still during an upgrade, for longer than any bound"
                 self.conflicts.append(incompatible(message, clocks.span, help_))
         if timed and self.new.clocks is None:  # its delays are not part of the version
             found = {place: _untimed(timer) for place, timer in found.items()}

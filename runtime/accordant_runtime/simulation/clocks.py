@@ -79,6 +79,10 @@ class Clocks:
         spread = (effect.high - effect.low) * NANOSECONDS
         return earliest + (self._random.randint(0, spread) if self._random.random() < 0.75 else 0)
 
+    def last_before(self, node: NodeId, reading: int) -> int:
+        """Return a virtual time at which, at today's rate, a clock is just short of a reading."""
+        return self._time + self.until(node, reading) - 2
+
     def until(self, node: NodeId, reading: int) -> int:
         """Return the virtual time, at least 1, that a clock needs to a reading at today's rate."""
         rate = self._denominator + self._offsets[node] * self._numerator

@@ -135,7 +135,7 @@ class DeclaredWorld(VirtualWorld):
         _, _, kind, node, content, about = event
         if kind == TIMEOUT and self._limits.late and node.timers.get(content) == about:
             assert self.clocks is not None
-            return self.now + self.clocks.until(node.id, self._limits.timers[node.id, content]) - 2
+            return self.clocks.last_before(node.id, self._limits.timers[node.id, content])
         owed = self._owed.get((about, node.id, content)) if kind == DELIVER else None
         return owed[0] if owed else None
 

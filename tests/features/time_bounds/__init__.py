@@ -1,1 +1,1 @@
-"""Tests of time in the model, in proofs, in bounded model checking and in inference."""
+"""Tests of `timers late` and `messages within`, from the model to running nodes."""

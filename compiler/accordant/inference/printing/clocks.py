@@ -21,6 +21,8 @@ def written_sides(layout: ClockLayout | None, atom: AtMost) -> tuple[Term, Term]
     if layout is None:
         return atom.left, atom.right
     clocks = [clock for side in (atom.left, atom.right) for clock in _clocks(side)]
+    if any(isinstance(clock, Apply) and clock.symbol == layout.real for clock in clocks):
+        raise Unsayable("real time")
     exact = any(map(is_clock, clocks))
     if exact != (len(set(clocks)) > 1):
         raise Unsayable("a comparison of clocks")
