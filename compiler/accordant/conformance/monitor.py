@@ -182,6 +182,8 @@ class Monitor:
         clocks = self.model.clocks
         starts = {} if clocks is None else clock_values(clocks, self._roles, self._readings)
         self._abstraction = Abstraction(self._machine, module, cluster, code, self._swept, starts)
+        if clocks is not None and clocks.real in starts:
+            self._abstraction.set_clocks(starts)  # a run need not start at real time zero
         self._state = self._abstraction.state
         self._now = self._state.structure
         self.properties.follow(self._state)
@@ -482,7 +484,9 @@ class Monitor:
         self._nearest = tuple(nearest)
         if differences:
             return "; or ".join(dict.fromkeys(differences))
-        return f"{step.node} took a step that the model does not allow in this state"
+        within = isinstance(step, Deliver) and self.model.clocks and self.model.clocks.within
+        needs = f"; it needs a message that was sent within {within} ms" if within else ""
+        return f"{step.node} took a step that the model does not allow in this state{needs}"
 
     def _move(
         self, action: Action, arguments: Mapping[Var, Hashable], change: Mapping[Symbol, Change]

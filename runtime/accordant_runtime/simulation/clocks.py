@@ -7,7 +7,15 @@ from dataclasses import replace
 from random import Random
 from typing import Any, Final
 
-from accordant_runtime.contract import NANOSECONDS, Arm, Module, NodeId, Role, shared_fields
+from accordant_runtime.contract import (
+    NANOSECONDS,
+    REAL_TIME,
+    Arm,
+    Module,
+    NodeId,
+    Role,
+    shared_fields,
+)
 from accordant_runtime.membership import parameters
 from accordant_runtime.step import Handled, Tick
 from accordant_runtime.types import IntegerShape, Types, inside
@@ -33,6 +41,9 @@ class Clocks:
         self._numerator, self._denominator = drift[0], drift[1] * _FULL
         self.readings = {node: random.randrange(10 ** random.randint(0, 15)) for node in nodes}
         self._offsets = {node: self._offset() for node in self.readings}
+        self._drifting = [node for node in self.readings if node != REAL_TIME]
+        if REAL_TIME in self.readings:
+            self.readings[REAL_TIME] = self._offsets[REAL_TIME] = 0
         self._wandering = random.choice(_WANDERING)
         self._time = 0
 
@@ -51,7 +62,7 @@ class Clocks:
             drift = passed * abs(offset) * self._numerator // self._denominator
             self.readings[node] += passed + (drift if offset > 0 else -drift)
         if self._random.random() < self._wandering:
-            self._offsets[self._random.choice(list(self._offsets))] = self._offset()
+            self._offsets[self._random.choice(self._drifting)] = self._offset()
         return Tick(tuple(self.readings.items()))
 
     def now(self, node: NodeId) -> int:
@@ -67,6 +78,10 @@ class Clocks:
         earliest = (self.now(node) + effect.low) * NANOSECONDS
         spread = (effect.high - effect.low) * NANOSECONDS
         return earliest + (self._random.randint(0, spread) if self._random.random() < 0.75 else 0)
+
+    def last_before(self, node: NodeId, reading: int) -> int:
+        """Return a virtual time at which, at today's rate, a clock is just short of a reading."""
+        return self._time + self.until(node, reading) - 2
 
     def until(self, node: NodeId, reading: int) -> int:
         """Return the virtual time, at least 1, that a clock needs to a reading at today's rate."""

@@ -1,0 +1,1 @@
+"""Tests of `timers late` and `messages within`, from the model to running nodes."""
