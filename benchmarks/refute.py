@@ -32,6 +32,7 @@ BEST = {
     "readindex_broken": "Server=2,Term=3,Index=3,ReadId=2",
     "pods_broken": "Api=1,Kubelet=2,Revision=5",
     "terms_broken": "Server=2,Command=2,Term=2,Index=2",
+    "leasedur_broken": "Elector=2,Version=3,tick=1,int=1",
     "raft_membership_broken": "Server=4,Term=4,Index=2",
     "raft_membership_broken_plain": "Server=4,Term=4,Index=2",
 }

@@ -62,7 +62,7 @@ class IntegerClasses:
         for action in model.actions:
             self._read(action.name, action.updates, _formulas(action))
         self.timed: set[Slot] = set()
-        while new := {c for c, *source in self.sources if self.is_timed(*source)} - self.timed:
+        while new := {c for c, at, term in self.sources if self.is_timed(at, term)} - self.timed:
             self.timed |= new
 
     @property

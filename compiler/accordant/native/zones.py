@@ -244,10 +244,9 @@ class _Translation:
                 return {(a or b, calculate(operator, x, y)) for (a, x), (b, y) in pairs}
             case _:
                 slot = self._classes.of(place, term)
-                if slot in self._classes.timed:
-                    return held.get(cast(Slot, slot), set())
-                stored = slot is not None and not isinstance(term, Operation)
-                return (held.get(cast(Slot, slot)) if stored else None) or self._range
+                if slot is None or isinstance(term, Operation):
+                    return self._range
+                return held.get(slot) or (set() if slot in self._classes.timed else self._range)
 
     def _clock(self, term: Term) -> tuple[Apply, bool, int] | None:
         """Return the clock that a term reads, whether after the tick, and its units."""
@@ -383,7 +382,9 @@ class _Translation:
         def then(*terms: tuple[int, Term]) -> Term:
             return self._compare(place, same, (*terms, *rest), done, room)
 
-        match term if self._clock(term) is None else None:
+        match term:
+            case _ if self._clock(term) is not None:
+                pass
             case Ite() if self._classes.is_timed(place, term):
                 branches = (then((factor, one)) for one in (term.then, term.otherwise))
                 return ite(self._term(place, term.condition), *branches)
@@ -396,7 +397,8 @@ class _Translation:
             case Arithmetic() if self._classes.is_timed(place, term):
                 raise Unsupported("a reading is divided")
             case _:
-                return self._compare(place, same, rest, (*done, (factor, term)), room)
+                pass
+        return self._compare(place, same, rest, (*done, (factor, term)), room)
 
     def _comparison(self, place: Place, same: bool, form: _Form) -> Term:
         timed: list[tuple[int, Term]] = []

@@ -1,11 +1,8 @@
 """Counterexamples with time: they are found, and their numbers are round."""
 
 import pytest
-from accordant.deadline import Deadline
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Ticked
-from accordant.modelcheck.bmc.phases import Phases
-from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.replay import is_initial, violations
 from accordant.modelcheck.search import Search
 from accordant.pipeline.claims import verify
@@ -47,33 +44,20 @@ def test_a_bug_that_needs_a_fraction_of_a_millisecond_is_found():
     assert any(start % model.clocks.units for start in starts(model, trace))
 
 
-@pytest.mark.ci
+@pytest.mark.default_cases("keyed-*")
 @pytest.mark.parametrize(
-    ("name", "old", "new", "nodes", "steps"),
+    ("name", "old", "new", "steps"),
     [
-        ("recovery", "2000 to", "1000 to", 0, 10),
-        pytest.param("majority", "970", "990", 2, 11, marks=pytest.mark.slow),
+        ("recovery", "2000 to", "1000 to", 10),
+        ("keyed", "59000", "61000", 8),
+        ("heartbeats", "990", "1100", 16),
     ],
 )
-def test_long_executions_with_one_tick_are_found_and_simplified(name, old, new, nodes, steps):
+def test_long_executions_are_found_with_zones(name, old, new, steps):
     model = variant(name, old, new).model
-    (claim,) = model.properties
-    scope = Search(model).scopes[nodes]
-    long = Phases(model, [scope], claim.name).violation(Deadline(300))
-    found = SymbolicSearch(model, {scope: 0}, 16).simplified(claim.name, *long)
-    assert violations(model, found.trace) == {claim.name}
-    assert len(found.trace.steps) <= len(long[1].steps)
-    if "out of time" not in found.bound:
-        assert len(found.trace.steps) == steps
-        assert starts(model, found.trace) == {0}
-        assert [amount.is_integer() for amount in ticks(found.trace)] == [True]
-
-
-def test_a_failing_assertion_ends_a_long_execution():
-    model = variant("keyed", "59000", "61000").model
-    (name,) = (assertion.name for action in model.actions for assertion in action.assertions)
-    scope = Search(model).scopes[0]
-    long = Phases(model, [scope], name).violation(Deadline(300))
-    found = SymbolicSearch(model, {scope: 0}, 16).simplified(name, *long)
-    assert found.trace.steps[-1].action.handler == "on_request_use"
-    assert name in violations(model, found.trace)
+    found = Search(model).sweep.violation(None, 300)
+    assert is_initial(model, found.trace.states[0])
+    assert found.name in violations(model, found.trace)
+    assert len(found.trace.steps) == steps
+    assert starts(model, found.trace) == {0}
+    assert all(amount.is_integer() for amount in ticks(found.trace))

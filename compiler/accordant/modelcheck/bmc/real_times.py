@@ -13,11 +13,10 @@ from accordant.finite.structure import Row, Structure
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, INT, Apply, Symbol, Var, equal, exists
-from accordant.modelcheck.bmc.phases import broken
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder, plain
 from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
-from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling
+from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, broken
 from accordant.modelcheck.replay import replay, violations
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Trace
@@ -43,8 +42,8 @@ def with_real_times(
     try:
         unrolling = SymbolicUnrolling(model, scope, True, deadline)
         circuit = unrolling.circuit
-        layers = [layer for action in actions for layer in unrolling.extend((action,), 1)]
-        kept = [broken(unrolling, layers, claim, layers[-1:]), *(one.active for one in layers)]
+        layers = unrolling.follow(actions)
+        kept = [broken(unrolling, layers, claim), *(one.active for one in layers)]
         fixed = [symbol for symbol in constants(model) if symbol.kind != "start"]
         kept += _holding(unrolling.first, fixed, None, states[0], values=True)
         for layer, action, pair in zip(layers, actions, pairwise(states), strict=False):
@@ -99,10 +98,8 @@ def _holding(
             formula = equal(Apply(symbol, tuple(row[:-1])), row[-1])
         for new in sorted(rows(after, symbol) - rows(before, symbol), key=str):
             for variable, value in zip(row, new, strict=True):
-                if variable not in free:
-                    place = int(value is True) if variable.sort == BOOL else None
-                    ground.bind(
-                        variable,
-                        plain(ground.constant(variable.sort, value)) if place is None else place,
-                    )
+                if variable.sort == BOOL:
+                    ground.bind(variable, int(value is True))
+                elif variable not in free:
+                    ground.bind(variable, plain(ground.constant(variable.sort, value)))
             yield ground.closed(formula)

@@ -2,8 +2,7 @@
 
 Random executions and the native engine try only a small range of integers. Here they are unknowns
 of Z3, so a bug is found whichever values it needs. An execution is given as few steps, and as
-small integers, as time allows, and replayed in the evaluator. With clocks, `phases` also looks for
-longer executions.
+small integers, as time allows, and replayed in the evaluator.
 """
 
 from __future__ import annotations
@@ -18,12 +17,12 @@ from accordant.deadline import Deadline, OutOfTime
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Model, Ticked
 from accordant.modelcheck.bmc.driver import BoundedSearch, Turn
-from accordant.modelcheck.bmc.phases import Phases, broken, optional_steps
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
 from accordant.modelcheck.bmc.symbolic_unrolling import (
     Layer,
     SymbolicUnrolling,
+    broken,
     with_free_parameters,
 )
 from accordant.modelcheck.replay import ReplayError, replay, violations
@@ -35,9 +34,6 @@ _HEAD_START: Final = 3
 
 _SIMPLER_SECONDS: Final = 3.0
 """Time for fewer steps, and again for smaller integers, even after the deadline."""
-
-_QUICK_SECONDS: Final = 1.5
-"""With clocks, the least time for plain unrolling before long executions are tried."""
 
 _COUNTED: Final = {"lists": "elements", "maps": "integer or list keys", "ranges": "integers"}
 
@@ -57,7 +53,6 @@ class SymbolicSearch(BoundedSearch):
             free.setdefault(with_free_parameters(model, scope), rank)
         super().__init__(model, free, depth)
         self._unrollings: dict[Scope, SymbolicUnrolling] = {}
-        self._phases: dict[str | None, Phases] = {}
 
     def has_initial_state(self, scope: Scope, deadline: Deadline) -> bool:
         """Return whether the scope has an initial state that satisfies the axioms.
@@ -70,19 +65,6 @@ class SymbolicSearch(BoundedSearch):
             raise BeyondLimits(self._values([unrolling.scope]))
         return found
 
-    def violation(self, name: str | None, deadline: Deadline) -> Reachable | None:
-        """Return an execution that breaks a claim; with clocks, also try long ones."""
-        if self._model.clocks is not None:
-            found = super().violation(
-                name, deadline.within(max(_QUICK_SECONDS, deadline.remaining / 8))
-            )
-            if found is not None or self.is_complete(name):
-                return found
-            phases = self._phases.setdefault(name, Phases(self._model, self._ranks, name))
-            if (long := phases.violation(deadline.within(deadline.remaining * 2 / 3))) is not None:
-                return self.simplified(name, *long)
-        return super().violation(name, deadline)
-
     def simplified(self, name: str | None, scope: Scope, trace: Trace) -> Reachable:
         """Return a violation by a subsequence of a trace's actions, with round clock values.
 
@@ -92,8 +74,8 @@ class SymbolicSearch(BoundedSearch):
             limit = Deadline(2 * _SIMPLER_SECONDS)
             scope = with_free_parameters(self._model, scope)
             unrolling = SymbolicUnrolling(self._model, scope, True, limit)
-            layers = optional_steps(unrolling, (step.action for step in trace.steps))
-            kept = [broken(unrolling, layers, name, layers[-1:])]
+            layers = unrolling.follow(step.action for step in trace.steps)
+            kept = [broken(unrolling, layers, name)]
             if unrolling.circuit.solve(kept, limit):
                 ticks = [isinstance(step.action.trigger, Ticked) for step in trace.steps]
                 order = sorted(range(len(layers)), key=lambda number: not ticks[number])

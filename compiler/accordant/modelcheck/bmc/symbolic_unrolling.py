@@ -7,7 +7,7 @@ the actions share, so an integer input is one unknown of the solver and can have
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations
 
@@ -155,19 +155,23 @@ class SymbolicUnrolling:
             self._layers.append(layer)
         return self._layers[number]
 
-    def extend(self, actions: Sequence[Action], count: int) -> list[Layer]:
-        """Append layers for up to `count` steps of some actions, even after idle layers."""
-        added: list[Layer] = []
-        for _ in range(count):
-            layer = Layer(self.state(len(self._layers)), actions)
-            self.circuit.require([-layer.active, last.active] for last in added[-1:])
-            self._layers.append(layer)
-            added.append(layer)
-        return added
+    def follow(self, actions: Iterable[Action]) -> list[Layer]:
+        """Append a layer for each action, in which it is taken or nothing happens."""
+        first = len(self._layers)
+        for action in actions:
+            self._layers.append(Layer(self.state(len(self._layers)), (action,)))
+        return self._layers[first:]
 
     def state(self, steps: int) -> SymbolicGrounder:
         """Return the state after so many layers."""
         return self.layer(steps - 1).after if steps else self.first
+
+
+def broken(unrolling: SymbolicUnrolling, layers: Sequence[Layer], name: str | None) -> Literal:
+    """Return that `name` is violated after the layers, or in the step of the last one."""
+    state = unrolling.state(len(layers))
+    cases = [-state.closed(p.formula) for p in state.model.properties if name in (None, p.name)]
+    return unrolling.circuit.disjunction([*cases, *(layer.fails(name) for layer in layers[-1:])])
 
 
 def with_free_parameters(model: Model, scope: Scope) -> Scope:

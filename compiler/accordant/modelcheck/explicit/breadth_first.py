@@ -40,7 +40,7 @@ _QUICK_SECONDS = 0.7
 """After so long it is worth while to compile with care, which takes about as long."""
 
 _GROWING_SECONDS, _GROWING = 0.15, 1 / 8
-"""It is worth while after so long if a level has this share of all states: many more will follow."""
+"""Or after so long, if a level has this share of all states: then many more will follow."""
 
 _EACH = 10
 """Steps from a state, on average, from which on there are too many for the evaluator."""
