@@ -52,7 +52,7 @@ def test_the_shortest_execution_is_found_with_the_engine_and_without(
     def no_compiler(*arguments: object, **more: object) -> NativeVisit:
         raise NoCompiler("there is no C compiler")
 
-    monkeypatch.setattr(every_state, "NativeVisit", no_compiler)
+    monkeypatch.setattr("accordant.modelcheck.explicit.searched.NativeVisit", no_compiler)
     evaluated = explore(model, ExploreOptions())
     assert native.found is not None
     assert evaluated.found is not None

@@ -55,7 +55,9 @@ def test_a_bug_that_needs_a_fraction_of_a_millisecond_is_found():
 )
 def test_long_executions_are_found_with_zones(name, old, new, steps):
     model = variant(name, old, new).model
-    found = Search(model).sweep.violation(None, 300)
+    asserted = [assertion.name for action in model.actions for assertion in action.assertions]
+    (name,) = asserted or [claim.name for claim in model.properties]
+    found = Search(model).sweep.violation(name, 300)
     assert is_initial(model, found.trace.states[0])
     assert found.name in violations(model, found.trace)
     assert len(found.trace.steps) == steps
