@@ -49,7 +49,7 @@ def test_a_bug_that_needs_a_fraction_of_a_millisecond_is_found():
     ("name", "old", "new", "steps"),
     [
         ("recovery", "2000 to", "1000 to", 10),
-        ("keyed", "59000", "61000", 8),
+        ("keyed", "59000", "61000", 6),
         ("heartbeats", "990", "1100", 16),
     ],
 )
