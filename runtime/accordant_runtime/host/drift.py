@@ -134,7 +134,8 @@ class DriftMonitor:
         """Take a ping or a pong; `FrameError` if it is malformed."""
         if len(body) != (_PING if kind == PING else _PONG).size:
             raise FrameError(f"a malformed frame of kind {kind}")
-        asked, reading = (None, *_PING.unpack(body)) if kind == PING else _PONG.unpack(body)
+        *first, reading = (_PING if kind == PING else _PONG).unpack(body)
+        asked = first[0] if first else None
         if self.delays is not None:
             delay = self._comparisons[peer].delay(reading, self._read(), asked)
             if delay > self.delays.bound * NANOSECONDS + _RESOLUTION:

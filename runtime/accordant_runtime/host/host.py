@@ -434,8 +434,9 @@ class Host:
             monitor = DriftMonitor(peers, clock.read, drift, time_bounds(module)[1])
             monitor.violations[self.id] = int(clock.lost > 0)
             peers.services.append(monitor)
-            for collector in filter(None, (monitor, monitor.delays, steps.lateness)):
-                self.registry.register(collector)
+            self.registry.register(monitor)
+            for violations in filter(None, (monitor.delays, steps.lateness)):
+                self.registry.register(violations)
 
     def _outputs(self, store: Store) -> tuple[Outbox | None, Callable[[int], None]]:
         """Return the outputs that are stored, and what writes down how many of them are taken."""

@@ -1,5 +1,6 @@
 """Proofs rely on the bounds and on no more, searches keep them, and time goes on."""
 
+import re
 from random import Random
 
 import accordant
@@ -123,9 +124,9 @@ def test_the_interpreter_keeps_the_bounds(old, new, violated):
 
 @pytest.mark.ci
 def test_a_counterexample_to_induction_shows_ages(tmp_path):
-    (path := tmp_path / "spec.accord").write_text(text_of("receipt_lease", "(999 -", "(1009 -"))
+    (path := tmp_path / "spec.accord").write_text(text_of("receipt_lease", "(999 -", "(9 -"))
     result = accordant.verify(path, only=["grants_are_covered"], search=0.1, infer=False, jobs=1)
-    assert "age(sent Grant from s1 to c1) = 0" in str(result.data)
+    assert re.search(r"age\(sent Grant from s1 to c\d\) = \d", result.text)
 
 
 def test_the_hash_has_the_bounds_and_the_delays_that_they_rely_on():

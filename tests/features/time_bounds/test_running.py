@@ -4,6 +4,7 @@ import asyncio
 from functools import cache
 from random import Random
 
+import accordant
 import pytest
 from accordant.conformance.monitor import Monitor
 from accordant.emit import emit
@@ -126,6 +127,25 @@ def test_a_node_reports_overdue_timers(tmp_path):
         assert nodes.metric("n1", "timer_violations_total", timer="bell") == 1
 
     nodes.run(body)
+
+
+@pytest.mark.ci
+def test_a_trace_is_checked_without_the_bounds_and_says_so(tmp_path):
+    (spec := tmp_path / "heartbeat.accord").write_text(text_of("heartbeat"))
+    text, traces = spec.read_text(), tmp_path / "traces"
+    nodes = Nodes(module_of(text), SIZES["heartbeat"], tmp_path)
+    traces.mkdir()
+
+    async def body():
+        for id in ("m1", "p1"):
+            nodes.options = {"trace": traces / f"{id}.jsonl"}
+            await nodes.start(id)
+        await eventually(lambda: "deliver" in (traces / "m1.jsonl").read_text())
+
+    nodes.run(body)
+    result = accordant.check_trace(spec, traces)
+    assert result.status == "conforms"
+    assert "not checked: the bounds on timers and messages" in result.text
 
 
 def test_nodes_report_a_slow_frame(tmp_path, monkeypatch):
