@@ -115,6 +115,7 @@ FEATURES = (
     *(f"tests/emit/specs/{name}.accord" for name in ("integers", "routines", "conveniences")),
     "tests/specs/all_data.accord",
     "tests/specs/all_systems.accord",
+    "tests/features/time_bounds/specs/heartbeat.accord",
 )
 """Specs for the constructs that `all_constructs.accord` leaves out."""
 

@@ -138,12 +138,12 @@ def test_a_trace_is_checked_without_the_bounds_and_says_so(tmp_path):
 
     async def body():
         for id in ("m1", "p1"):
-            nodes.options = {"trace": traces / f"{id}.jsonl"}
+            nodes.options = {"trace": traces / f"{id}.trace"}
             await nodes.start(id)
-        await eventually(lambda: "deliver" in (traces / "m1.jsonl").read_text())
+        await eventually(lambda: "deliver" in (traces / "m1.trace").read_text())
 
     nodes.run(body)
-    result = accordant.check_trace(spec, traces)
+    result = accordant.check_trace(traces, spec=spec)
     assert result.status == "conforms"
     assert "not checked: the bounds on timers and messages" in result.text
 
